@@ -536,8 +536,8 @@ func (c *Client) RetireKey(ctx context.Context, version string, r wire.Retiremen
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/wrapping-key/{version}", r, version)
 }
 
-// ReportBackup reports that a backup is stored. The status then knows of it, and the safe may destroy retired keys that
-// it doesn't need. The command strongroom backup make sends this. Needs feature level 7.
+// ReportBackup reports that a backup is stored. The status then knows of it. A safe destroys no key because of this
+// report alone. The command strongroom backup make sends this. Needs feature level 7.
 func (c *Client) ReportBackup(ctx context.Context, r wire.BackupReceipt) error {
 	return c.do(ctx, "POST", "/v1/backup-receipts", r, nil)
 }

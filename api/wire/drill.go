@@ -4,17 +4,25 @@ import "time"
 
 // DisasterRecovery says whether the cluster could be restored if all nodes were lost.
 type DisasterRecovery struct {
-	// Proved: a drill has opened a backup in a safe, and neither the keys nor the operators have changed since.
+	// Proved: within the last 100 days, a drill has opened a backup from off the nodes in a safe, with seeds if the
+	// cluster has any. Neither the keys nor the operators have changed since, a recent backup exists, and scheduled
+	// backups work.
 	// No: the last drill has failed, or no backup is known.
 	Verdict string `json:"verdict" enum:"proved,not proved,no"`
 	// When the drill has passed. Absent unless the verdict is proved.
 	ProvedAt time.Time `json:"proved_at,omitzero"`
+	// When that drill stops counting. Absent unless the verdict is proved.
+	NextDrillBy time.Time `json:"next_drill_by,omitzero"`
 	// Why it isn't proved, for people.
 	Reason string `json:"reason,omitzero"`
 	// The next step, for people. Commands are in backticks.
 	Next string `json:"next,omitzero"`
 	// The newest known backup that needs no retired key. Absent if there is none.
 	Backup *KnownBackup `json:"backup,omitzero"`
+	// The newest such backup that a drill or the node's schedule has opened. Absent if there is none.
+	CheckedBackup *KnownBackup `json:"checked_backup,omitzero"`
+	// What would be lost with all nodes.
+	AtRisk *DataAtRisk `json:"at_risk,omitzero"`
 	// The last drill whose backup was current at that time. Absent if there was none.
 	LastDrill *LastDrill `json:"last_drill,omitzero"`
 	// The number of the epoch that the last restore has begun. Absent if there was no restore.
@@ -41,6 +49,18 @@ type KnownBackup struct {
 	OffNodes bool `json:"off_nodes"`
 	// The versions of the wrapping key that it needs.
 	Versions []uint32 `json:"versions"`
+}
+
+// DataAtRisk is what no known backup off the nodes has.
+type DataAtRisk struct {
+	// Whether no usable backup is known to be off the nodes.
+	Everything bool `json:"everything,omitzero"`
+	// When the newest one was made. All later changes would be lost.
+	Since time.Time `json:"since,omitzero"`
+	// Whether that backup is an operator's copy, so that nodes can't check that it still exists.
+	Unchecked bool `json:"unchecked,omitzero"`
+	// All of this in a sentence, for people.
+	Text string `json:"text"`
 }
 
 // LastDrill is the result of a recovery drill.

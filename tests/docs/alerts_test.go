@@ -71,7 +71,6 @@ func TestTroublesAndAlertsHaveTheSameCauses(t *testing.T) {
 	rules := read(t, "api/internal/health/rules.go") + readStatusRules(t)
 	file := read(t, "appliance/monitoring/alerts.yml")
 	causes := matches(regexp.MustCompile(`[cC]ause: "([a-z-]+)"`), rules)
-	causes = append(causes, "backups-differ") // reserved
 	alerts := matches(regexp.MustCompile(`alert: Strongroom(\w+)`), file)
 	same := func(cause, alert string) bool { return strings.EqualFold(strings.ReplaceAll(cause, "-", ""), alert) }
 	for _, cause := range causes {

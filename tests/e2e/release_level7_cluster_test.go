@@ -223,7 +223,8 @@ func (o *oldCluster) checkDrills() {
 	seen, err := o.rack.Operator.GetCluster(o.ctx)
 	rig.Check(o.t, err)
 	withoutAdvice := cmpopts.IgnoreFields(wire.DisasterRecovery{}, "Reason", "Next", "Risks")
-	if diff := cmp.Diff(then, seen.Recovery, withoutAdvice); diff != "" {
+	withoutLaterFields := cmpopts.IgnoreFields(wire.DisasterRecovery{}, "NextDrillBy", "CheckedBackup", "AtRisk")
+	if diff := cmp.Diff(then, seen.Recovery, withoutAdvice, withoutLaterFields); diff != "" {
 		o.t.Errorf("the safes, the backup and the drill (-then +now):\n%s", diff)
 	}
 

@@ -31,6 +31,9 @@ type facts struct {
 	retention retentionFacts
 	upkeep    []node.UpkeepFailure
 
+	lastBackup   *node.LastBackup // nil: this node has no schedule
+	otherHistory error            // see node.Node.CheckSameHistory
+
 	hasTPM                               bool
 	moduleCheck, clockOffset, clockSteps time.Duration
 	freeBytes, diskBytes, minFreeBytes   uint64
@@ -80,6 +83,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	if _, err := node.View(m.node, func(s machine.State) (*facts, error) { return f, f.readState(s) }); err != nil {
 		return nil, err
 	}
+	f.lastBackup, f.otherHistory = status.LastBackup, m.node.CheckSameHistory()
 	f.rotation.leftovers = m.node.Leftovers()
 	hasFirstRoot := f.rotation.trusted == nil || f.rotation.trusted[0].Version == 1
 	if info, err := m.node.Cluster(); err == nil && hasFirstRoot {

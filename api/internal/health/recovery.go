@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
@@ -16,6 +17,7 @@ import (
 
 // recoveryFacts are all that the verdict on a recovery depends on.
 type recoveryFacts struct {
+	now        time.Time
 	level      uint32
 	basis      machine.RestoreBasis
 	isRotating bool // a version is approved, and isn't active yet
@@ -25,6 +27,8 @@ type recoveryFacts struct {
 	drills     machine.DrillRecord
 	nodeKeys   machine.RecoveryKeys
 	scheduled  *node.LastBackup // nil: this node has no schedule
+
+	mayHaveSeeds bool // only set if the last drill's backup had none
 
 	node           string
 	lacksPIN       bool
@@ -36,6 +40,7 @@ type recoveryFacts struct {
 func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecovery, error) {
 	f := &recoveryFacts{
 		level: status.Level, isRotating: status.Wrapping.Next != 0, scheduled: status.LastBackup, node: status.Node,
+		now:      m.node.Now(),
 		lacksPIN: m.node.LacksPIN || strings.Contains(status.Info.Warning, hsm.WarningKeyWithoutPIN),
 	}
 	if find := m.node.FindPINFileInClear; find != nil {
@@ -43,13 +48,16 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 	}
 
 	return node.View(m.node, func(s machine.State) (*wire.DisasterRecovery, error) {
-		var errs [6]error
+		var errs [7]error
 		f.basis, errs[0] = s.RestoreBasis()
 		f.roster, _, errs[1] = s.Roster()
 		f.approved, errs[2] = s.Safe()
 		f.safes, errs[3] = s.SafeStatements()
 		f.drills, errs[4] = s.DrillRecord()
 		f.nodeKeys, errs[5] = s.RecoveryKeys()
+		if last := f.drills.Last; last != nil && last.Seeds == 0 {
+			f.mayHaveSeeds, errs[6] = m.node.MayHaveSeeds(s)
+		}
 		return f.describeRecovery(), errors.Join(errs[:]...)
 	})
 }
@@ -58,13 +66,11 @@ func (f *recoveryFacts) describeRecovery() *wire.DisasterRecovery {
 	r := &wire.DisasterRecovery{Epoch: f.basis.Epoch, Drills: f.drills.Count}
 	if r.Verdict, r.Reason, r.Next = f.chooseVerdict(); r.Verdict == wire.VerdictProved {
 		r.ProvedAt = node.Moment(f.drills.LastTime)
+		r.NextDrillBy = r.ProvedAt.Add(drillLifetime)
 	}
 
-	for _, b := range f.listUsableBackups() {
-		if made := node.Moment(b.Made); r.Backup == nil || !made.Before(r.Backup.MadeAt) {
-			r.Backup = &wire.KnownBackup{MadeAt: made, OffNodes: !b.IsOnNode, Versions: b.Basis.Keys}
-		}
-	}
+	r.Backup, r.CheckedBackup = describeNewest(f.listUsableBackups()), describeNewest(f.listCheckedBackups())
+	r.AtRisk = f.describeDataAtRisk()
 	if d := f.drills.Last; d != nil {
 		r.LastDrill = &wire.LastDrill{
 			At: node.Moment(f.drills.LastTime), Problem: d.Problem, BackupMadeAt: node.Moment(d.Backup.Made),
@@ -87,6 +93,9 @@ func (f *recoveryFacts) describeRecovery() *wire.DisasterRecovery {
 	}
 	return r
 }
+
+// drillLifetime is how long a drill counts: a quarter, and some days to spare.
+const drillLifetime = 100 * oneDay
 
 const (
 	runDrill          = "Run `strongroom backup verify --safe FOLDER BACKUP` with the newest backup."
@@ -121,24 +130,16 @@ func (f *recoveryFacts) chooseVerdict() (verdict, reason, next string) {
 	case drill.Backup.IsOnNode:
 		return wire.VerdictNotProved, "the backup of the last drill is on a node, and would be lost with it",
 			"Run `strongroom backup verify --safe FOLDER BACKUP` on a machine that is not a node."
+	case !f.isWithin(f.drills.LastTime, drillLifetime):
+		return wire.VerdictNotProved, fmt.Sprintf("no drill has passed in the last %d days", drillLifetime/oneDay), next
+	case drill.Seeds == 0 && f.mayHaveSeeds:
+		return wire.VerdictNotProved, "the backup of the last drill had no seeds yet", backUpAndRunDrill
+	}
+
+	if reason, next := f.findBackupProblem(); reason != "" {
+		return wire.VerdictNotProved, reason, next
 	}
 	return wire.VerdictProved, "", ""
-}
-
-// listUsableBackups returns the newest scheduled backup and the one that an operator has stored, if they are of this
-// epoch and need no retired key.
-func (f *recoveryFacts) listUsableBackups() (usable []machine.BackupReceipt) {
-	known := []*machine.BackupReceipt{nil, f.drills.Backup}
-	if f.scheduled != nil {
-		known[0] = f.scheduled.Receipt
-	}
-
-	for _, b := range known {
-		if b != nil && b.Basis.Epoch == f.basis.Epoch && containsAll(f.basis.Keys, b.Basis.Keys) {
-			usable = append(usable, *b)
-		}
-	}
-	return usable
 }
 
 func (f *recoveryFacts) isCurrent(b machine.BackupReceipt) bool {

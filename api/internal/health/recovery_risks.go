@@ -43,7 +43,7 @@ func checkBackupIsOffNodes(f *recoveryFacts) []wire.Trouble {
 
 	return warnIf(len(backups) > 0 && !isCovered, wire.Trouble{
 		Text: "no recent backup with the present keys and operators is known to be off the nodes",
-		Fix:  "Run `strongroom backup make FILE` on your own machine, or set backup.to to a bucket.",
+		Fix:  "Set backup.to to a bucket. Or copy the backups off the nodes each day, and run the drill on such a copy.",
 	})
 }
 
@@ -160,7 +160,7 @@ func checkSpareOperator(f *recoveryFacts) []wire.Trouble {
 func checkNodeHasPIN(f *recoveryFacts) []wire.Trouble {
 	return warnIf(f.lacksPIN, wire.Trouble{
 		Node: f.node, Fix: "Replace the node, and give it a PIN before it joins: see tpm.md.",
-		Text: fmt.Sprintf("no PIN protects the keys of node %s, so a thief can use them, and open backups", f.node),
+		Text: fmt.Sprintf("node %s: no PIN protects its keys, so a thief can use them, and open backups", f.node),
 	})
 }
 
@@ -168,7 +168,7 @@ func checkPINIsSealed(f *recoveryFacts) []wire.Trouble {
 	if f.pinFileError != nil {
 		return warnIf(true, wire.Trouble{
 			Node: f.node, Fix: "Let the node's user enter the file's folder, but not read the file.",
-			Text: fmt.Sprintf("node %s can't check whether its PIN is in clear: %v", f.node, f.pinFileError),
+			Text: fmt.Sprintf("node %s: it can't check whether its PIN is in clear: %v", f.node, f.pinFileError),
 		})
 	}
 

@@ -1,11 +1,36 @@
 package health
 
 import (
+	"io/fs"
+	"strings"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
 )
+
+// newProvedFacts describes a cluster without a schedule, whose only backup has just passed a drill.
+func newProvedFacts() *recoveryFacts {
+	now := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
+	backup := machine.BackupReceipt{
+		Made: account.Time(now.UnixMilli()), Basis: machine.RestoreBasis{Epoch: 1, Keys: []uint32{1}},
+	}
+	return &recoveryFacts{
+		now: now, level: machine.LevelDrills, basis: backup.Basis,
+		drills: machine.DrillRecord{Last: &machine.Drill{Backup: backup}, LastTime: backup.Made, Backup: &backup},
+	}
+}
+
+// scheduleAfter lets days pass, and gives the node a daily schedule that has just made a backup on its own disk.
+func (f *recoveryFacts) scheduleAfter(days int) *node.LastBackup {
+	f.now = f.now.AddDate(0, 0, days)
+	receipt := &machine.BackupReceipt{Made: account.Time(f.now.UnixMilli()), Basis: f.basis, IsOnNode: true}
+	f.scheduled = &node.LastBackup{Every: oneDay, Receipt: receipt}
+	return f.scheduled
+}
 
 func TestRecoveryIsProvedOnlyByAPassedDrillOfACurrentBackup(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -21,15 +46,72 @@ func TestRecoveryIsProvedOnlyByAPassedDrillOfACurrentBackup(t *testing.T) {
 		"other operators":    {func(f *recoveryFacts) { f.basis.Roster++ }, wire.VerdictNotProved},
 		"a backup on a node": {func(f *recoveryFacts) { f.drills.Last.Backup.IsOnNode = true }, wire.VerdictNotProved},
 	} {
-		backup := machine.BackupReceipt{Basis: machine.RestoreBasis{Epoch: 1, Keys: []uint32{1}}}
-		f := &recoveryFacts{
-			level: machine.LevelDrills, basis: backup.Basis,
-			drills: machine.DrillRecord{Last: &machine.Drill{Backup: backup}, Backup: &backup},
-		}
-
+		f := newProvedFacts()
 		c.change(f)
 		if got, reason, _ := f.chooseVerdict(); got != c.want {
 			t.Errorf("%s: the verdict is %q (%s), want %q", name, got, reason, c.want)
 		}
+	}
+}
+
+func TestProofIsAboutToday(t *testing.T) {
+	type facts = recoveryFacts
+	passThreeDays := func(f *facts) { f.now = f.now.Add(3 * oneDay) }
+
+	for name, c := range map[string]struct {
+		change func(*facts)
+		reason string // empty: it is proved
+	}{
+		"own copies, day 100":  {func(f *facts) { f.scheduleAfter(100) }, ""},
+		"own copies, day 101":  {func(f *facts) { f.scheduleAfter(101) }, "last 100 days"},
+		"a drill dated ahead":  {func(f *facts) { f.scheduleAfter(-400) }, "last 100 days"},
+		"the first seed":       {func(f *facts) { f.mayHaveSeeds = true }, "no seeds"},
+		"a drill with seeds":   {func(f *facts) { f.mayHaveSeeds, f.drills.Last.Seeds = true, 1 }, ""},
+		"an old manual backup": {passThreeDays, "last two days"},
+		"a stalled schedule":   {func(f *facts) { f.scheduleAfter(0); passThreeDays(f) }, "no recent"},
+		"a weekly schedule":    {func(f *facts) { f.scheduleAfter(0).Every = 7 * oneDay; passThreeDays(f) }, ""},
+		"deleted files":        {func(f *facts) { f.scheduleAfter(0).Receipt = nil }, "no recent"},
+		"a failing schedule":   {func(f *facts) { f.scheduleAfter(0).Err = fs.ErrPermission }, "failing"},
+		"a rollback":           {func(f *facts) { f.scheduleAfter(0).Foreign = "a file" }, "another history"},
+		"a node that starts":   {func(f *facts) { f.scheduleAfter(0).IsUncompared = true }, "hasn't checked"},
+	} {
+		f := newProvedFacts()
+		c.change(f)
+		verdict, reason, _ := f.chooseVerdict()
+		if (verdict == wire.VerdictProved) != (c.reason == "") || !strings.Contains(reason, c.reason) {
+			t.Errorf("%s: the verdict is %q, because %q; want the reason %q", name, verdict, reason, c.reason)
+		}
+	}
+}
+
+func TestDataAtRiskCountsOnlyBackupsOffTheNodes(t *testing.T) {
+	f := newProvedFacts()
+	scheduled := f.scheduleAfter(30).Receipt
+	if got := f.describeDataAtRisk(); !got.Unchecked || !strings.Contains(got.Text, "(30 days)") {
+		t.Errorf("with the drill's copy: %+v", got)
+	}
+
+	f.drills.Backup = nil
+	if got := f.describeDataAtRisk(); !got.Everything {
+		t.Errorf("without it: %+v", got)
+	}
+
+	scheduled.IsOnNode = false
+	if got := f.describeDataAtRisk(); got.Everything || got.Unchecked || !got.Since.Equal(f.now) {
+		t.Errorf("with a bucket: %+v", got)
+	}
+}
+
+func TestOperatorsReportIsNoCheckedBackup(t *testing.T) {
+	f := newProvedFacts()
+	f.basis.Keys = []uint32{2}
+	f.drills.Backup.Basis = f.basis
+	if got := f.describeRecovery(); got.Backup == nil || got.CheckedBackup != nil {
+		t.Errorf("after a retirement and a report: %+v", got)
+	}
+
+	f.scheduleAfter(0)
+	if f.describeRecovery().CheckedBackup == nil {
+		t.Error("a backup that the node has read doesn't count")
 	}
 }

@@ -28,6 +28,8 @@ var troubleRules = []struct {
 	{cause: "file-damaged", find: checkLogFiles},
 	{cause: "disk-low", find: checkDiskSpace},
 	{cause: "log-unsigned", find: checkLogSigned},
+	{cause: "logs-differ", find: checkPeersShareLog},
+	{cause: "backups-differ", find: checkBackupsMatchLog},
 	{cause: "archive-behind", find: findLateArchives},
 	{cause: "keeper-behind", find: findLateKeepers},
 	{cause: "keeper-copy", find: findBrokenCopies},

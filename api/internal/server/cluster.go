@@ -40,7 +40,7 @@ Only hardware with the keys of the cluster can open it. Most nodes sign the stat
 Content-Digest has the SHA-256 of the whole answer (RFC 9530). Without it, the backup isn't complete. The command is strongroom
 backup make.`, (*API).serveBackup).withMaxWait(forever),
 	newOperation("POST /v1/backup-receipts", operator, "report-backup", "Report that a backup is stored", `
-The status then knows of it, and the safe may destroy retired keys that it doesn't need. The command strongroom backup make
+The status then knows of it. A safe destroys no key because of this report alone. The command strongroom backup make
 sends this. Needs feature level 7.`, (*API).reportBackup),
 	newOperation("POST /v1/safes", operator, "report-safes", "Report the keys and the operators that each safe has", `
 It is refused if the safe has other keys than the node. From feature level 7 on, the cluster records the statements of the

@@ -20,17 +20,7 @@ func (s *clusterStatus) mergeRecovery() *wire.DisasterRecovery {
 		return nil
 	}
 
-	// A node that lags must not show a proof that has ended.
-	newest := slices.MaxFunc(nodes, func(a, b nodeStatus) int { return cmp.Compare(a.Applied, b.Applied) })
-	merged := *newest.ownView.Recovery
-	for _, n := range nodes {
-		r := n.ownView.Recovery
-		hasSameProof := r.Drills == merged.Drills && r.ProvedAt.Equal(merged.ProvedAt)
-		if hasSameProof && timeOfBackup(r).After(timeOfBackup(&merged)) {
-			merged = *r
-		}
-	}
-
+	merged := mergeVerdicts(nodes)
 	merged.Risks = slices.DeleteFunc(slices.Clone(merged.Risks), func(t wire.Trouble) bool { return t.Node != "" })
 	for _, n := range nodes {
 		for _, risk := range n.ownView.Recovery.Risks {
@@ -40,6 +30,41 @@ func (s *clusterStatus) mergeRecovery() *wire.DisasterRecovery {
 		}
 	}
 	return &merged
+}
+
+// mergeVerdicts returns the answer of the node with the newest backup. It is proved only if no other node objects, so
+// that neither a failing schedule nor a proof that has just ended is hidden.
+func mergeVerdicts(nodes []nodeStatus) wire.DisasterRecovery {
+	newest := slices.MaxFunc(nodes, func(a, b nodeStatus) int { return cmp.Compare(a.Applied, b.Applied) })
+
+	var answers, withSchedule []*wire.DisasterRecovery
+	for _, n := range append([]nodeStatus{newest}, nodes...) { // the first one wins a tie
+		r := n.ownView.Recovery
+		if r.Drills != newest.ownView.Recovery.Drills {
+			continue
+		}
+		answers = append(answers, r)
+		if b := n.ownView.Backup; b != nil && !b.Unknown {
+			withSchedule = append(withSchedule, r)
+		}
+	}
+	if len(withSchedule) > 0 { // the others can't see those backups
+		answers = withSchedule
+	}
+
+	merged := *slices.MaxFunc(answers, func(a, b *wire.DisasterRecovery) int {
+		return timeOfBackup(a).Compare(timeOfBackup(b))
+	})
+	for _, r := range answers {
+		if merged.Verdict == wire.VerdictProved && r.Verdict != wire.VerdictProved {
+			merged.Verdict, merged.Reason, merged.Next = wire.VerdictNotProved, r.Reason, r.Next
+			merged.ProvedAt, merged.NextDrillBy = time.Time{}, time.Time{}
+		}
+		if r.AtRisk != nil && (merged.AtRisk == nil || r.AtRisk.Since.After(merged.AtRisk.Since)) {
+			merged.AtRisk = r.AtRisk
+		}
+	}
+	return merged
 }
 
 func timeOfBackup(r *wire.DisasterRecovery) time.Time {
@@ -69,6 +94,9 @@ func (o *connection) sayRecovery(r *wire.DisasterRecovery) {
 		o.Say("recovery: %s, because %s. %s", r.Verdict, r.Reason, r.Next)
 	}
 
+	if r.AtRisk != nil {
+		o.Say("recovery: %s", r.AtRisk.Text)
+	}
 	for _, risk := range r.Risks {
 		o.Say("recovery: %s. %s", risk.Text, risk.Fix)
 	}
@@ -82,5 +110,6 @@ func withoutSentences(r *wire.DisasterRecovery) *wire.DisasterRecovery {
 
 	short := *r
 	short.Reason, short.Next, short.Risks = "", "", nil
+	short.AtRisk, short.CheckedBackup = nil, nil
 	return &short
 }

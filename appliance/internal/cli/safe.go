@@ -49,7 +49,8 @@ is tried once: a few refusals lock the token.
 It trusts no node. It checks the signatures of the operators itself. The file operators.json next to the configuration of the
 safe says who they are.
 
-It destroys a retired version only when a backup is known that doesn't need it. At its end, it offers the recovery drill.`,
+It destroys a retired version only if a backup doesn't need it: a scheduled one, or one that has passed the recovery
+drill. At its end, it offers that drill.`,
 		Example: "  strongroom ceremony --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			in, err := o.newInspector()

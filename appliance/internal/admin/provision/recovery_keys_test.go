@@ -62,6 +62,7 @@ func TestOnlyACurrentSafeWithItsSecretsGivesRecoveryKeys(t *testing.T) {
 	l.holdCeremonyWith(second)
 	l.approve(l.bob, "key", "retire", "1")
 	backup := l.makeBackup()
+	l.runWith(second, "backup", "verify", backup.file).succeeds()
 	wantMatch(t, l.runWith(second, "ceremony").succeeds(), "destroying version 1")
 	late := l.makeRecoveryKey()
 	l.wantRecoveryKeys(second, early, late)

@@ -86,7 +86,7 @@ func TestSecondSafeWithARetiredKeyIsARiskUntilItsCeremony(t *testing.T) {
 	l.approve(l.bob, "key", "rotate", "--safe", "safe")
 	l.holdCeremony()
 	l.approve(l.bob, "key", "retire", "1")
-	l.makeBackup()
+	l.runWith(l.approved, "backup", "verify", l.makeBackup().file).succeeds()
 	l.holdCeremony()
 
 	l.runWith(l.approved, "key", "copy", "--to", second.folder).succeeds()

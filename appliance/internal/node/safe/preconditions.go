@@ -56,7 +56,8 @@ func (s *Safe) CheckHasRoom(ctx context.Context, key wire.WrappingKey) error {
 		return nil
 	}
 	return fmt.Errorf("the safe has no room for another version of the wrapping key beside %v. Finish the last rotation first: "+
-		"run `strongroom ceremony`, `strongroom key retire VERSION`, and `strongroom backup make FILE`", versions)
+		"run `strongroom ceremony`, `strongroom key retire VERSION`, `strongroom backup make FILE`, and the drill",
+		versions)
 }
 
 // checkHasRoomFor refuses a copy of keys after which this safe would have more versions than a node takes.
@@ -96,7 +97,21 @@ func (s *Safe) TryOfficer(ctx context.Context) error {
 	return err
 }
 
-// canDestroy reports whether a retired version may go: a backup is known that doesn't need it, or the keeper consents.
+// findCheckedBackup returns a backup that a drill or a node has opened, or nil. Nodes of release 1.9 tell that only by
+// their verdict.
+func findCheckedBackup(seen *wire.Cluster) *wire.KnownBackup {
+	switch r := seen.Recovery; {
+	case r == nil:
+		return nil
+	case r.CheckedBackup == nil && r.Verdict == wire.VerdictProved && r.LastDrill != nil:
+		return &wire.KnownBackup{MadeAt: r.LastDrill.BackupMadeAt, Versions: seen.WrappingKey.InUse}
+	default:
+		return r.CheckedBackup
+	}
+}
+
+// canDestroy reports whether a retired version may go: a checked backup doesn't need it, or the keeper consents. An
+// operator's report of a backup isn't enough, because it may be false.
 func (s *Safe) canDestroy(ctx context.Context, cluster *client.Client, version uint32) (bool, error) {
 	if s.DestroysWithoutBackup {
 		return true, nil
@@ -106,12 +121,13 @@ func (s *Safe) canDestroy(ctx context.Context, cluster *client.Client, version u
 		return false, err
 	}
 
-	why := "no backup is known that can be restored without it. Run `strongroom backup make FILE`, and then this command again"
-	switch r := seen.Recovery; {
+	why := "no backup has been checked that can be restored without it. Run `strongroom backup make FILE` and " +
+		"`strongroom backup verify --safe FOLDER FILE`, and then this command again"
+	switch r, checked := seen.Recovery, findCheckedBackup(seen); {
 	case r != nil && r.Backup != nil && r.LastDrill != nil && r.LastDrill.Problem != "":
 		why = "the last drill has failed. Run this command again when one has passed"
-	case r != nil && r.Backup != nil && !slices.Contains(r.Backup.Versions, version):
-		s.Say("the backup of %s doesn't need version %d", r.Backup.MadeAt.Format(time.RFC3339), version)
+	case checked != nil && !slices.Contains(checked.Versions, version):
+		s.Say("the backup of %s doesn't need version %d", checked.MadeAt.Format(time.RFC3339), version)
 		return true, nil
 	case seen.FeatureLevel < machine.LevelDrills:
 		why = "below feature level 7, the cluster doesn't know of backups that were made by hand"
