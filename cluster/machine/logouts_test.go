@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"strongroom.internal/cluster/account"
@@ -134,5 +135,29 @@ func TestLogoutOutlivesItsErasedAccountAndIsNoNotice(t *testing.T) {
 	m.run(t, func(c *account.Command) { c.Delete = &account.Delete{} })
 	if m.count(accountPrefix)+m.count(applicationsPrefix)+m.count(pendingPrefix) != 0 || m.count(logoutPrefix) != 1 {
 		t.Errorf("the state is %q", m)
+	}
+}
+
+func TestLogoutRecordsKeepTheirBytes(t *testing.T) {
+	ref := LogoutRef{Tenant: "t", Client: "c", ID: "i"}
+	const refBytes = "a3 016174 026163 036169"
+
+	// Each group is a key of a CBOR map with its value.
+	for want, record := range map[string]any{
+		"a9 01" + refBytes + " 026173 0303 0404 0505 0606 07f5 0808 0909": Logout{
+			LogoutRef: ref, SID: "s", Issued: 3, PausedFrom: 4, PausedUntil: 5,
+			Rejections: 6, IsDelivered: true, Hours: 8, CountedAt: 9,
+		},
+		"a7 0101 02616e 036161 0404 0581" + refBytes + " 06616a 07616b": LogoutCommand{
+			Time: 1, Node: "n", Actor: "a", Step: LogoutAged, Logouts: []LogoutRef{ref}, Token: "j", KeyID: "k",
+		},
+		"a2 0181a5 016163 026173 036170 04616b 0505 0281a2 01616e 0202": account.ApplicationSessions{
+			List:        []account.ApplicationSession{{Client: "c", SID: "s", Session: "p", Credential: "k", Issued: 5}},
+			Unreachable: []account.UnreachableApplication{{Name: "n", LastUsed: 2}},
+		},
+	} {
+		if got := fmt.Sprintf("%x", Encode(record)); got != strings.ReplaceAll(want, " ", "") {
+			t.Errorf("%T is encoded as %s", record, got)
+		}
 	}
 }

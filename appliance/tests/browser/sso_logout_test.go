@@ -39,7 +39,7 @@ func startLogoutSite(t *testing.T) *logoutSite {
 	t.Cleanup(balancer.Close)
 
 	s.recipes = &recipes{t: t, portalURL: strings.Replace(balancer.URL, "127.0.0.1", "localhost", 1)}
-	s.recipes.addresses = map[string]string{apacheOrigin: rig.FreeAddress(t)}
+	s.recipes.addresses = map[string]string{apacheOrigin: rig.FreeAddress(t), proxyOrigin: rig.FreeAddress(t)}
 	return s
 }
 
@@ -132,11 +132,7 @@ func TestInteropApacheDropsSuspendedUsers(t *testing.T) {
 	apache := s.recipes.runApache(settings)
 	bystander := s.openSessions("dov", 1)[0]
 
-	sessions := s.openSessions("ann", 20) // more than the cluster keeps
-	s.SuspendAccount("ann")
-	s.awaitDrop("one portal", sessions)
-
-	sessions = s.openSessions("bob", 2)
+	sessions := s.openSessions("bob", 2)
 	apache.Stop()
 	s.SuspendAccount("bob")
 	first.Await("doesn't take a logout")
@@ -144,6 +140,10 @@ func TestInteropApacheDropsSuspendedUsers(t *testing.T) {
 	first.Kill()
 	apache = s.recipes.runApache(settings)
 	s.awaitDrop("two portals, of which the one that was delivering is killed", sessions)
+
+	sessions = s.openSessions("ann", 20) // more than the cluster keeps
+	s.SuspendAccount("ann")
+	s.awaitDrop("one portal", sessions)
 
 	sessions = s.openSessions("cyd", 2)
 	apache.Stop()
@@ -155,4 +155,33 @@ func TestInteropApacheDropsSuspendedUsers(t *testing.T) {
 	s.awaitDrop("the only portal has restarted, and Apache is back after a minute", sessions)
 
 	s.requireAdmitted(bystander)
+}
+
+// An attacker keeps a cookie beyond its expiry, so oauth2-proxy itself has to enforce the recipe's five minutes.
+func TestInteropProxyRejectsAKeptCookie(t *testing.T) {
+	s := startLogoutSite(t)
+	s.startPortal()
+
+	home, address := s.recipes.urlOf(proxyOrigin), s.recipes.addresses[proxyOrigin]
+	settings := strings.Replace(s.recipes.readBlock("block:oauth2-proxy-settings"), `"5m"`, `"10s"`, 1)
+	path := rig.Write(t, filepath.Join(t.TempDir(), "proxy.cfg"), settings)
+	rig.Start(t, "oauth2-proxy", "--config", path, "--http-address", address)
+	rig.AwaitPort(t, address)
+
+	app, _ := s.EnrolApp(s.InviteWithID("ann"))
+	browser, start := s.NewBrowser(), s.visit(home+"/oauth2/start", nil)
+	browser.Server = s.recipes.portalURL
+	page := browser.Get(strings.TrimPrefix(start.Header.Get("Location"), browser.Server))
+	answer := page.EnterSSOPassword("ann").EnterCode(app.NextCode()).ReadRedirect()
+	cookies := s.visit(home+"/oauth2/callback?"+answer.Encode(), start.Cookies()).Cookies()
+	if status := s.visit(home+"/oauth2/auth", cookies).StatusCode; status != http.StatusAccepted {
+		t.Fatalf("oauth2-proxy answers a signed-in user with status %d", status)
+	}
+
+	rig.Eventually(t, func(context.Context) error {
+		if s.visit(home+"/oauth2/auth", cookies).StatusCode != http.StatusUnauthorized {
+			return errors.New("oauth2-proxy still admits the user")
+		}
+		return nil
+	})
 }
