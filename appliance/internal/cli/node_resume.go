@@ -7,7 +7,7 @@ import (
 	"strongroom.internal/appliance/internal/node/fence"
 )
 
-const overrideHelp = "Restore even while most former nodes run; they stop, and what they have done is lost"
+const overrideHelp = "Restore even while most old nodes run; they stop, and their changes are lost. Valid for one day"
 
 func newNodeResumeCommand(t *term.Terminal) *cobra.Command {
 	o := &fence.Resume{Terminal: t}

@@ -129,7 +129,7 @@ func (l *launch) checkFormerNodesAreOff(ctx context.Context, addresses []string,
 		if a.cluster != nil && a.cluster.ID == clusterID {
 			return term.WithExit(term.ExitRefused, fmt.Errorf("node %.64q of this cluster still answers at %s, "+
 				"so nothing was done. With two clusters, a one-time code would work in both. If a node is left, "+
-				`see "The last node goes on" in disaster-recovery.md. Otherwise, switch it off, `+
+				`see "Restore from a surviving node" in disaster-recovery.md. Otherwise, switch it off, `+
 				"or have operators approve a restore with --%s", a.cluster.Node, a.address, fence.OverrideFlag))
 		}
 	}

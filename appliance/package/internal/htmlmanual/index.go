@@ -23,8 +23,7 @@ type indexEntry struct {
 func formatIndex(pages []*page, redirects []redirect.Redirect) ([]byte, error) {
 	var entries []indexEntry
 	for _, p := range pages {
-		isHistory := p.Path == "operate/earlier-releases.html"
-		isGuide := !p.isReference() && p.Path != frontPath && !isHistory
+		isGuide := !p.isReference() && p.Path != frontPath
 		for _, s := range slices.Concat(p.Sections, p.settings) {
 			entries = append(entries, indexEntry{URL: p.Path + "#" + s.Anchor, Page: p.Title, Heading: s.Heading, Text: s.text, IsGuide: isGuide})
 		}
