@@ -30,7 +30,9 @@ import (
 //	   A repeated suspension ends the proposals to lift it
 //	8  a sign-in begins even if its notice can't be queued. Nodes agree on clock corrections. Clients can be
 //	   admitted until they are suspended. Deletions in a managed tenant always wait. A right code that a rule refuses is no
-//	   failed attempt. Passkeys record whether they verified their user
+//	   failed attempt. Passkeys record whether they verified their user.
+//	   The state records outages, and each backup restores all accounts by itself. Keepers report on their whole copies,
+//	   and a hold ends proposals to prune. See also account.LevelWarnings, LevelContainment and LevelLogouts
 //
 // Only a test changes it, to have the program of an earlier release.
 var Known uint32 = 8
