@@ -98,7 +98,8 @@ def check_code(request: HttpRequest) -> HttpResponse:
     if request.method != "POST":
         return render(request, "code.html", sign_in)
 
-    account, browser = Account(sign_in["user_id"]), sign_in["new_browser"]
+    account = Account(sign_in["user_id"], is_password_verified=sign_in["purpose"] == "browser")  # not in a step-up
+    browser = sign_in["new_browser"]
     field = "backup_code" if request.POST.get("backup_code") else "code"
     body = {"sign_in": sign_in["id"], field: request.POST.get(field, "")}
     if "remember" in request.POST:

@@ -38,12 +38,15 @@ class Account:
 
     user_id: str
     step_up: str = ""  # the id of a sign-in that the user has just finished; it allows changes
+    is_password_verified: bool = False  # if so, several wrong codes warn the owner that the password is known
 
     def call(self, method: str, path: str = "", body: JSON | None = None, key: str = "") -> JSON:
         """Sends a request until it is answered. All tries have the same Idempotency-Key, so it is done only once."""
         headers = {"Content-Type": "application/json", "Idempotency-Key": key or str(uuid.uuid4())}
         if self.step_up:
             headers["Step-Up"] = self.step_up
+        if self.is_password_verified:
+            headers["Password-Verified"] = "true"
 
         for pause in (0, 0.2, 1):
             time.sleep(pause)

@@ -170,6 +170,13 @@ class LifeTest(TestCase):
         Browser().enter_password().expect(CODE_PAGE)
         self.assertTrue(User.objects.get().is_enrolled)
 
+    def test_wrong_codes_after_the_password_warn_the_owner(self) -> None:
+        attacker = Browser().enter_password()
+        for digit in "12345":
+            self.assertNotIn("many wrong codes", self.laptop.get("/").page)
+            attacker.post("/code", code=digit * 6)
+        self.laptop.get("/").expect("many wrong codes")
+
     def test_double_click_signs_in(self) -> None:
         browser, code = Browser().enter_password(), self.app.make_code()
         browser.double_click("/code", code=code, remember="on").expect(WELCOME)
