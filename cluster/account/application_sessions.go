@@ -153,18 +153,29 @@ func (c *ApplicationChange) recordToken(token *IssueToken, session *Session, now
 	c.enforceBounds()
 }
 
-// enforceBounds logs out the oldest session of the client that has the most, if the list is too long. If that session
-// were only forgotten, an attacker could hide it by signing in again and again.
+// enforceBounds logs out a session of the client that has the most, if the list is too long. If that session were only
+// forgotten, an attacker could hide it by signing in again and again.
+//
+// It takes the oldest one that a later sign-in from the same browser has replaced, or else the oldest. Otherwise, a
+// laptop that keeps returning to an application would sign the phone out.
 func (c *ApplicationChange) enforceBounds() {
-	counts := map[string]int{}
-	for _, x := range c.Next.List {
+	list, counts := c.Next.List, map[string]int{}
+	for _, x := range list {
 		counts[x.Client]++
 	}
-	oldest := slices.MaxFunc(c.Next.List, func(x, y ApplicationSession) int { return counts[x.Client] - counts[y.Client] })
-
-	if counts[oldest.Client] > maxSessionsPerApplication || len(c.Next.List) > maxApplicationSessions {
-		c.logOut(func(x ApplicationSession) bool { return x == oldest })
+	evicted := slices.MaxFunc(list, func(x, y ApplicationSession) int { return counts[x.Client] - counts[y.Client] })
+	if counts[evicted.Client] <= maxSessionsPerApplication && len(list) <= maxApplicationSessions {
+		return
 	}
+
+	for i, x := range list {
+		replaces := func(later ApplicationSession) bool { return later.Client == x.Client && later.Session == x.Session }
+		if x.Client == evicted.Client && slices.ContainsFunc(list[i+1:], replaces) {
+			evicted = x
+			break
+		}
+	}
+	c.logOut(func(x ApplicationSession) bool { return x == evicted })
 }
 
 // logOut moves sessions from the list to the logouts.

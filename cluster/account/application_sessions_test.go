@@ -55,3 +55,17 @@ func TestApplicationsAreRecordedOnlyFromTheirLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestApplicationSessionOutlivesAnotherBrowsersSignIns(t *testing.T) {
+	var change ApplicationChange
+	browser := "phone"
+	for i := range 3 * maxSessionsPerApplication {
+		token := &IssueToken{Grant: TokenGrant{Client: "wiki", ID: fmt.Sprint(i)}, HasLogout: true}
+		change.recordToken(token, &Session{ID: browser}, 1)
+		browser = "laptop"
+	}
+
+	if list := change.Next.List; list[0].Session != "phone" || len(list) != maxSessionsPerApplication {
+		t.Errorf("the sessions are %+v", list)
+	}
+}

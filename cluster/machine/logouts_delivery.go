@@ -129,6 +129,10 @@ func (l Logout) advance(step LogoutStep, now account.Time) (_ Logout, isOver boo
 		return l, true
 
 	case LogoutRejected:
+		isLeased := l.PausedUntil-l.PausedFrom == logoutLease
+		if !isLeased && !l.isDue(now) { // another portal has already reported this round
+			return l, false
+		}
 		if int(l.Rejections) >= len(logoutRetryPauses) {
 			return l, true
 		}

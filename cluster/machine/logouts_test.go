@@ -87,6 +87,7 @@ func TestLogoutIsGivenUpAfterSixRejections(t *testing.T) {
 	q, now := newLogoutQueue(t), testTime
 	for _, pause := range logoutRetryPauses {
 		q.requireStep(LogoutRejected, now, account.Done)
+		q.requireStep(LogoutRejected, now+1, account.Done) // from a second portal
 		now += pause
 		q.requireDueFrom(now)
 	}

@@ -40,12 +40,23 @@ func (s *Sender) postToken(ctx context.Context, application *oidc.Client, token 
 	}
 	defer response.Body.Close()
 
-	failure := fmt.Errorf("backchannel_logout_uri answers with status %d", response.StatusCode)
-	switch response.StatusCode {
-	case http.StatusOK, http.StatusNoContent:
-		return accepted, nil
-	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return unreachable, failure
+	if result := classifyStatus(response.StatusCode); result != accepted {
+		return result, fmt.Errorf("backchannel_logout_uri answers with status %d", response.StatusCode)
 	}
-	return rejected, failure
+	return accepted, nil
+}
+
+// classifyStatus tells an application's verdict from its outage. A proxy without a backend may answer 404.
+func classifyStatus(status int) outcome {
+	switch status {
+	case http.StatusOK, http.StatusNoContent:
+		return accepted
+	case http.StatusNotFound, http.StatusRequestTimeout, http.StatusTooManyRequests:
+		return unreachable
+	}
+
+	if status >= http.StatusInternalServerError {
+		return unreachable
+	}
+	return rejected
 }
