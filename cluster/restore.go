@@ -123,6 +123,14 @@ func LastDisk(cfg Config) (d *Disk, err error) {
 	if _, err := readExistingIdentity(&cfg); err != nil {
 		return nil, err
 	}
+	log, err := checkStateAndOpenLog(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := log.Close(); err != nil {
+		return nil, err
+	}
+
 	dir, err := currentStateDir(filepath.Join(cfg.DataDir, stateDir))
 	if err != nil || dir == "" {
 		return nil, errors.Join(err, ErrNoNode)

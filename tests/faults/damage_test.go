@@ -66,6 +66,13 @@ func TestDamagedFileIsHarmlessOrNamed(t *testing.T) {
 			n.checkWorks(t)
 		})
 	}
+
+	t.Run("chain.pem reissued", func(t *testing.T) {
+		n.damage(t, "chain.pem", nil)
+		rig.Check(t, n.rack.Restore(rig.Deadline(t, rig.Patience), n.Chassis))
+		n.rack.Heal(t)
+		n.checkHistory(t)
+	})
 }
 
 // crashedNode is a cluster of one that was killed, with a copy of its data directory.

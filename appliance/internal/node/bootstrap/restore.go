@@ -132,12 +132,8 @@ func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRec
 		if e.Identity, err = o.rebuildFromBackup(ctx, from, engine); err != nil {
 			return err
 		}
-	} else {
-		id, err := datadir.ReadIdentity(dir)
-		if err != nil {
-			return err
-		}
-		e.Identity = &id.Identity
+	} else if e.Identity, err = o.readOrReissueIdentity(ctx, from.act.Member, engine); err != nil {
+		return err
 	}
 	return e.Write(dir)
 }
