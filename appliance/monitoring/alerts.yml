@@ -115,14 +115,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The nodes have different audit logs. Disks were rolled back, or a node is compromised.
-          runbook: Erase no node. Run `strongroom cluster status`, which names the cause. See "Two histories" in incidents.md.
+          runbook: Erase no node. Run `strongroom cluster status`, which names the cause. See "After a snapshot rollback" in backup.md. Otherwise, see "Two histories" in incidents.md.
       - alert: StrongroomBackupsDiffer
         expr: max by (job) (strongroom_troubles{cause="backups-differ"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: The backups are from another history of this cluster. All disks were rolled back, or a restored copy runs too.
-          runbook: Delete no backup. Run `strongroom cluster status`, which names the fix.
+          runbook: Delete no backup. Run `strongroom cluster status`, which names the fix. See "After a snapshot rollback" in backup.md.
       - alert: StrongroomRestoreConflict
         expr: max by (job) (strongroom_troubles{cause="restore-conflict"}) > 0
         for: 1m
@@ -297,7 +297,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A keeper's copy of the audit log is incomplete, damaged, or shared with another keeper.
-          runbook: Run `strongroom cluster status`, which names the keeper and the fix.
+          runbook: Run `strongroom cluster status`, which names the keeper. See "Repair a copy" in retention.md.
       - alert: StrongroomDeletionStalled
         expr: max by (job) (strongroom_troubles{cause="deletion-stalled"}) > 0
         for: 1h
@@ -411,6 +411,14 @@ groups:
         annotations:
           summary: Push notifications fail. Users have to open the app themselves.
           runbook: Read `journalctl -u strongroom-connect@portal`. See "Push notifications don't arrive" in devices.md.
+      - alert: StrongroomLogoutsFail
+        expr: |
+          sum by (job, client) (increase(strongroom_portal_logouts_total{outcome!="accepted"}[30m])) >= 3
+            unless sum by (job, client) (increase(strongroom_portal_logouts_total{outcome="accepted"}[30m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: An application accepts no back-channel logouts, so suspended users stay signed in there.
+          runbook: Read `journalctl -u strongroom-connect@portal`. See "Back-channel logout" in sso.md.
       - alert: StrongroomSMSLimitReached
         expr: increase(strongroom_sms_messages_total{outcome="total_limit"}[10m]) > 0
         labels: {severity: critical}

@@ -18,7 +18,7 @@ var (
 		"DiskFull", "ConnectorNotReady", "ConnectorDown", "SMSLimitReached", "PushesFail", "DirectoryServerDown",
 		"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "SyncFails", "MassDeparture", "PersonHasTwoAccounts",
 		"AccountsUnlinked", "InvitationsWait", "GroupOutdated", "ApplicationClosed", "ConnectorCertificateEnds",
-		"CertificateExpired",
+		"CertificateExpired", "LogoutsFail",
 	}
 )
 

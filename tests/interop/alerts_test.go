@@ -142,6 +142,7 @@ var testedElsewhere = []string{
 	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "GroupOutdated",
 	// alerts_test.yml
 	"FileDamaged", "LogsDiffer", "BackupsDiffer", "RestoreConflict", "EpochsDiffer", "CertificateExpired", "KeeperCopy",
+	"LogoutsFail",
 	"ApplicationClosed", "ConnectorCertificateEnds", // alerts_test.yml
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
 	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
