@@ -39,6 +39,15 @@ func checkStateAndOpenLog(cfg *Config) (logStore, error) {
 	return log, nil
 }
 
+// checkStateAndLog is checkStateAndOpenLog for a node that doesn't run. Its repairs last, so openRaftLog works afterwards.
+func checkStateAndLog(cfg *Config) error {
+	log, err := checkStateAndOpenLog(cfg)
+	if err != nil {
+		return err
+	}
+	return log.Close()
+}
+
 func newGapError(applied, first uint64) error {
 	return fmt.Errorf("entries are missing: the Raft log begins at entry %d and the state ends at entry %d: %w",
 		first, applied, ErrNoNode)
@@ -48,9 +57,17 @@ func newGapError(applied, first uint64) error {
 func inspectState(cfg *Config) (applied uint64, listedIn string, _ error) {
 	root := filepath.Join(cfg.DataDir, stateDir)
 	dir, err := currentStateDir(root)
-	if err != nil || dir == "" {
-		return 0, filepath.Join(root, currentFile), err
+	if err != nil {
+		return 0, "", err
 	}
+	if dir == "" {
+		listedIn = filepath.Join(root, currentFile)
+		if tables, _ := filepath.Glob(filepath.Join(root, "*", "*.sst")); len(tables) > 0 {
+			err = &durable.DamagedError{Path: listedIn, Err: fs.ErrNotExist}
+		}
+		return 0, listedIn, err
+	}
+
 	files, err := pebble.Peek(dir, vfs.Default)
 	if err != nil {
 		return 0, "", fmt.Errorf("opening the state in %s: %w", dir, err)

@@ -42,7 +42,12 @@ func (c *raftLogCheck) run() (err error) {
 	}
 
 	// This also syncs a vote that the last process has only written.
-	return c.useMeta(func() error { return c.meta.CommitState(c.list) })
+	// Only a panic is damage here: bbolt's errors hide causes such as a full disk.
+	var errWrite error
+	if damage := c.useMeta(func() error { errWrite = c.meta.CommitState(c.list); return nil }); damage != nil {
+		return damage
+	}
+	return errWrite
 }
 
 // useMeta blames the file with the vote and the list of segments if use fails. bbolt maps that file into memory and
@@ -72,15 +77,33 @@ func (c *raftLogCheck) loadMeta() (err error) {
 	if stored.hasForgottenVote(c.progress) {
 		return fmt.Errorf("it has lost the node's last term or vote: %w", ErrNoNode)
 	}
+	return c.checkUnlistedSegments()
+}
 
-	// A segment is listed before its file is created. raft-wal would delete a file that isn't.
+// checkUnlistedSegments fails if a file is newer than the list, because raft-wal would delete it. It removes a blank one,
+// which a full disk can leave behind.
+func (c *raftLogCheck) checkUnlistedSegments() error {
 	files, err := segment.NewFiler(c.dir, newRaftLogFS()).List()
-	for id := range files {
-		if id >= c.list.NextSegmentID {
+	if err != nil {
+		return err
+	}
+
+	for id, base := range files {
+		if id < c.list.NextSegmentID {
+			continue
+		}
+		f, err := readSegment(c.dir, types.SegmentInfo{ID: id, BaseIndex: base})
+		if err != nil {
+			return err
+		}
+		if f.intact.end > 0 || f.hasRemainder() {
 			return fmt.Errorf("it doesn't list the newest file of the Raft log: %w", ErrNoNode)
 		}
+		if err := durable.Remove(f.path); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (c *raftLogCheck) checkSegment(info types.SegmentInfo) error {
@@ -91,7 +114,7 @@ func (c *raftLogCheck) checkSegment(info types.SegmentInfo) error {
 	next := info.BaseIndex + f.intact.entries
 
 	isSealed := !info.SealTime.IsZero()
-	isDamaged, isInState := uint64(f.intact.end) <= info.IndexStart, info.MaxIndex <= c.applied
+	isDamaged, isInState := isSealed && !f.hasIndexedEntries(info), info.MaxIndex <= c.applied
 	if !isSealed {
 		isDamaged = next <= c.progress.LastIndex || f.hasHole()
 		isInState = c.progress.IsClosed && c.progress.LastIndex <= c.applied

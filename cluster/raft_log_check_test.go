@@ -95,6 +95,18 @@ func (f *logFixture) expectDamaged(applied uint64, path string) {
 	}
 }
 
+// closeWithState makes the fixture the disk of a stopped node, and returns the folder of its states.
+func (f *logFixture) closeWithState(applied uint64) (root string) {
+	root = filepath.Join(f.cfg.DataDir, stateDir)
+	id := nodeIdentity{Format: 1, Phase: phaseMember}
+	f.check(f.Close(), os.Mkdir(root, 0o700), id.write(f.cfg.DataDir))
+
+	state, err := openFSM(f.cfg, root, func(err error) { f.t.Error(err) })
+	f.check(err)
+	f.check(snapshotStore{state}.flushWithFloor(position{applied, 1}), state.close(false))
+	return root
+}
+
 func flipBit(content []byte, at int) []byte { content[at] ^= 1; return content }
 
 // The same bytes are a torn write if the append hadn't returned, and damage if it had.
@@ -196,6 +208,35 @@ func TestRaftLogTakesItsOwnTruncationForNoDamage(t *testing.T) {
 	f.expectWorking(0, 7)
 }
 
+func TestRaftLogRemovesAnUnlistedFileOnlyIfItIsBlank(t *testing.T) {
+	f := newLogFixture(t)
+	f.check(f.Close())
+	unlisted := filepath.Join(filepath.Dir(f.segment), "00000000000000000011-0000000000000001.wal")
+
+	f.write(unlisted, f.read(f.segment))
+	f.expectDamaged(0, f.meta)
+	f.write(unlisted, make([]byte, 4096))
+	f.expectWorking(0, 10)
+}
+
+func TestRaftLogIgnoresDamageBeyondTheEndOfASealedFile(t *testing.T) {
+	f := newLogFixture(t)
+	f.appendEntry(11, walSegment)
+	f.check(f.DeleteRange(10, 11), f.Close())
+	f.damageEntry(11, flipBit)
+	f.expectWorking(0, 9)
+}
+
+func TestLastNodeGoesOnDespiteDamagedEntriesThatTheStateHas(t *testing.T) {
+	f := newLogFixture(t)
+	f.closeWithState(10)
+	f.damageEntry(5, flipBit)
+
+	disk, err := LastDisk(*f.cfg)
+	f.check(err)
+	f.check(disk.Close(), GoOnAlone(*f.cfg), GoOnAlone(*f.cfg))
+}
+
 // Opening the state for writing would delete the tables that a damaged file no longer names.
 func TestStateKeepsItsTablesIfTheirListIsDamaged(t *testing.T) {
 	for name, damage := range map[string]func(f *logFixture, manifest, current string) (blamed string){
@@ -211,18 +252,20 @@ func TestStateKeepsItsTablesIfTheirListIsDamaged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newLogFixture(t)
-			root := filepath.Join(f.cfg.DataDir, stateDir)
-			f.check(f.DeleteRange(1, 5), f.Close(), os.Mkdir(root, 0o700))
-			state, err := openFSM(f.cfg, root, func(err error) { t.Error(err) })
-			f.check(err)
-			f.check(snapshotStore{state}.flushWithFloor(position{5, 1}), state.close(false))
+			f.check(f.DeleteRange(1, 5))
+			if name == "no CURRENT" { // as after a snapshot from another node
+				f.check(f.DeleteRange(6, 10))
+			}
+			root := f.closeWithState(5)
 			_, manifest, err := inspectState(f.cfg)
 			f.check(err)
 
 			blamed := damage(f, manifest, filepath.Join(root, currentFile))
-			_, err = checkStateAndOpenLog(f.cfg)
-			if damage, is := errors.AsType[*durable.DamagedError](err); !is || damage.Path != blamed {
-				t.Errorf("got %v, want that %s is damaged", err, blamed)
+			_, errLastDisk := LastDisk(*f.cfg)
+			for _, err := range []error{checkStateAndLog(f.cfg), errLastDisk, GoOnAlone(*f.cfg)} {
+				if damage, is := errors.AsType[*durable.DamagedError](err); !is || damage.Path != blamed {
+					t.Errorf("got %v, want that %s is damaged", err, blamed)
+				}
 			}
 			if tables, _ := filepath.Glob(root + "/*/*.sst"); len(tables) == 0 {
 				t.Error("the tables are gone")

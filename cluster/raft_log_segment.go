@@ -28,6 +28,7 @@ type segmentFile struct {
 type segmentSpan struct {
 	end        int // offset after the last commit frame
 	entries    uint64
+	offsets    []byte // of the entries, as an index lists them
 	indexStart uint64 // offset of the index that seals the file; 0: there is none
 }
 
@@ -58,6 +59,7 @@ func (f *segmentFile) scanAppends(start int) segmentSpan {
 			return intact
 		case kind == segment.FrameEntry:
 			pending.entries++
+			pending.offsets = binary.LittleEndian.AppendUint32(pending.offsets, uint32(at))
 		case kind == segment.FrameIndex:
 			pending.indexStart = uint64(payload)
 		default:
@@ -66,6 +68,16 @@ func (f *segmentFile) scanAppends(start int) segmentSpan {
 		at = payload + (int(value)+frameHeaderSize-1)&^(frameHeaderSize-1)
 	}
 	return intact
+}
+
+// hasIndexedEntries reports whether a sealed file has all its entries, and an index that leads to them. raft-wal can
+// have taken that index from a torn append, so it needs no checksum.
+func (f *segmentFile) hasIndexedEntries(info types.SegmentInfo) bool {
+	count := info.MaxIndex + 1 - info.BaseIndex
+	if count > f.intact.entries || info.IndexStart > uint64(len(f.content)) {
+		return false
+	}
+	return bytes.HasPrefix(f.content[info.IndexStart:], f.intact.offsets[:4*count])
 }
 
 // hasHole reports whether an intact append follows a broken one. A power cut can tear only the last.

@@ -123,14 +123,9 @@ func LastDisk(cfg Config) (d *Disk, err error) {
 	if _, err := readExistingIdentity(&cfg); err != nil {
 		return nil, err
 	}
-	log, err := checkStateAndOpenLog(&cfg)
-	if err != nil {
+	if err := checkStateAndLog(&cfg); err != nil {
 		return nil, err
 	}
-	if err := log.Close(); err != nil {
-		return nil, err
-	}
-
 	dir, err := currentStateDir(filepath.Join(cfg.DataDir, stateDir))
 	if err != nil || dir == "" {
 		return nil, errors.Join(err, ErrNoNode)
@@ -195,6 +190,9 @@ func GoOnAlone(cfg Config) (err error) {
 	id, err := readIdentity(cfg.DataDir)
 	if err != nil || id == nil {
 		return errors.Join(err, ErrNoNode)
+	}
+	if err := checkStateAndLog(&cfg); err != nil {
+		return err
 	}
 	d, err := openDisk(&cfg, filepath.Join(cfg.DataDir, stateDir))
 	if err != nil {
