@@ -160,7 +160,7 @@ func (c *Client) DeleteAccount(ctx context.Context, account string) (*wire.Answe
 // nothing can be added in its place without a proof. A veto goes on working. Only an enroller can lift a suspension
 // here; officers do it with a proposal. The suspensions of an account and of its credentials are independent. From
 // feature level 5 on, the proofs from before a suspension stay ended when it is lifted: see Proof. The suspension of an
-// account also cancels its open sign-ins.
+// account also cancels its open sign-ins and, from level 8 on, a pending recovery.
 func (c *Client) PutSuspension(ctx context.Context, account string, r wire.AccountSuspension) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/suspension", r, account)
 }
@@ -182,12 +182,22 @@ func (c *Client) PutProtection(ctx context.Context, account string, r wire.Prote
 }
 
 // ChangePassword tells that the password was changed. App passwords and open sign-ins end, and from feature level 6 on,
-// all proofs but that of Step-Up. With security, browsers and devices are removed too, and authenticators, passkeys and
-// backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and
-// the passkeys of a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension
-// of what is theirs. To reset a forgotten password, send the grant right before you set the new password.
+// all proofs but that of Step-Up. If password_watch says that the account is at risk, trusted browsers and a pending
+// recovery end too. With security, browsers and devices are removed too, and authenticators, passkeys and backup codes
+// are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys
+// of a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension of what is
+// theirs. To reset a forgotten password, send the grant right before you set the new password.
 func (c *Client) ChangePassword(ctx context.Context, account string, r wire.PasswordChange) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/password-changes", r, account)
+}
+
+// ReportDirectory reports a disabled user, or a password change in the directory. Send it when you find that a user is
+// disabled, and before a sign-in if the account's password_watch asks for it. A disabled user loses their sessions and
+// a pending recovery. A password change after a warning, a suspension or a disabling also revokes trusted browsers and
+// app passwords. Any other change revokes nothing: end its sessions by their password_mark. A report without news isn't
+// logged, and its answer has no entry. It needs feature level 8.
+func (c *Client) ReportDirectory(ctx context.Context, account string, r wire.DirectoryReport) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/directory-reports", r, account)
 }
 
 // GetEligibility asks whether protection is possible. Ask about a device, an account, or both. With a person's id, the

@@ -87,6 +87,8 @@ type Account struct {
 	// The OpenID clients without back-channel logout that got an ID token in the last 30 days, the most recent first.
 	// Their own sessions outlive a sign-out or a suspension. Absent below feature level 8.
 	ApplicationsWithoutLogout []string `json:"applications_without_logout,omitzero"`
+	// Absent: no password change needs a report.
+	PasswordWatch *PasswordWatch `json:"password_watch,omitzero"`
 	// The recovery that is waiting or ready. Absent: none is.
 	Recovery *Recovery `json:"recovery,omitzero"`
 	// The person should do this. Otherwise, one lost device or phone can lock them out.
@@ -164,7 +166,7 @@ type AccountSuspension struct {
 	// In the place of credential: several, such as all on a stolen phone. All change, or none. It needs feature level 5.
 	Credentials []string `json:"credentials,omitzero" minItems:"1" maxItems:"64"`
 	// With suspended and credentials: they may be in other hands. All sessions end, and the next reset also ends whatever is added from
-	// now on. It needs feature level 6.
+	// now on. It needs feature level 6. From level 8 on, it revokes all app passwords.
 	Stolen bool `json:"stolen,omitzero"`
 	// Set or lift the suspension for a person who has left the directory. It is apart from the other one: either closes the
 	// account. Only for an enroller, and an account with a person's id.

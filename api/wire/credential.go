@@ -110,7 +110,8 @@ type CredentialChange struct {
 	SystemVersion string `json:"system_version,omitzero" maxLength:"128" example:"26.1"`
 	// For a device: whether somebody is signed in on it. Only the list shows it; trust doesn't change.
 	SignedIn *bool `json:"signed_in,omitzero"`
-	// For a device or a passkey: it is lost or erased. Its trust ends on all nodes.
+	// For a device or a passkey: it is lost or erased. Its trust ends on all nodes. From feature level 8 on, a loss
+	// also revokes all app passwords, a pending recovery, and all proofs and sessions but those of Step-Up.
 	State string `json:"state,omitzero" enum:"lost,erased"`
 	// For a device: its new push. Empty: it has none any more. Nobody is told, and no proof ends. Needs feature level 5.
 	Push *string `json:"push,omitzero" maxLength:"4096"`

@@ -90,6 +90,10 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 
 	decision.updateSessions(policy, prev, cmd)
 	decision.recordHistory(policy, prev, cmd)
+	if decision.Next != nil && policy.Level >= LevelContainment {
+		decision.Next.updateRisk()
+	}
+
 	decision.setLanguageOfCodes(cmd.Language)
 	if cmd.Claims != (Claims{}) {
 		cmd.Claims.AddTo(decision.Entries())

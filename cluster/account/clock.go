@@ -118,6 +118,7 @@ func (s *State) backdateUses(now Time) {
 	backdate(&s.Refused.Since)
 	backdate(&s.Throttled)
 	backdate(&s.Management.Theft)
+	s.Risk.backdate(now)
 	backdate(&s.Person.Mails.FailedAt)
 	s.Warnings.backdate(now)
 }

@@ -170,6 +170,12 @@ func appendState(b []byte, v *State) []byte {
 	if len(v.Suspenders) > 0 {
 		b = fastcbor.AppendSlice(m.Key(b, 51), &v.Suspenders, func(b []byte, e *Suspender) []byte { return appendSuspender(b, e) })
 	}
+	if v.Risk.Settled != 0 ||
+		v.Risk.Blocked != 0 ||
+		v.Risk.SeenDisabled != 0 ||
+		v.Risk.Stolen != nil {
+		b = appendRisk(m.Key(b, 60), &v.Risk)
+	}
 	if v.KeyVersions.Present != 0 ||
 		v.KeyVersions.Former != 0 ||
 		v.KeyVersions.LastCode != 0 ||
@@ -259,6 +265,8 @@ func readState(r *fastcbor.Reader, v *State) {
 			readWarnings(r, &v.Warnings)
 		case 51:
 			fastcbor.ReadSlice(r, &v.Suspenders, func(r *fastcbor.Reader, e *Suspender) { readSuspender(r, e) })
+		case 60:
+			readRisk(r, &v.Risk)
 		case 120:
 			readKeyVersions(r, &v.KeyVersions)
 		default:
@@ -426,6 +434,9 @@ func appendCommand(b []byte, v *Command) []byte {
 	}
 	if v.Spend != nil {
 		b = appendSpend(m.Key(b, 64), v.Spend)
+	}
+	if v.ReportDirectory != nil {
+		b = appendReportDirectory(m.Key(b, 65), v.ReportDirectory)
 	}
 	if v.Invite != nil {
 		b = appendInvite(m.Key(b, 70), v.Invite)
@@ -640,6 +651,9 @@ func readCommand(r *fastcbor.Reader, v *Command) {
 		case 64:
 			v.Spend = new(Spend)
 			readSpend(r, v.Spend)
+		case 65:
+			v.ReportDirectory = new(ReportDirectory)
+			readReportDirectory(r, v.ReportDirectory)
 		case 70:
 			v.Invite = new(Invite)
 			readInvite(r, v.Invite)
@@ -1740,6 +1754,9 @@ func appendTightenings(b []byte, v *Tightenings) []byte {
 	if v.Browsers != 0 {
 		b = fastcbor.AppendUint(m.Key(b, 6), &v.Browsers)
 	}
+	if v.Recoveries != 0 {
+		b = fastcbor.AppendUint(m.Key(b, 60), &v.Recoveries)
+	}
 	if v.Waivers != 0 {
 		b = fastcbor.AppendUint(m.Key(b, 110), &v.Waivers)
 	}
@@ -1761,6 +1778,8 @@ func readTightenings(r *fastcbor.Reader, v *Tightenings) {
 			fastcbor.ReadUint(r, &v.WebApps)
 		case 6:
 			fastcbor.ReadUint(r, &v.Browsers)
+		case 60:
+			fastcbor.ReadUint(r, &v.Recoveries)
 		case 110:
 			fastcbor.ReadUint(r, &v.Waivers)
 		default:
@@ -1866,6 +1885,41 @@ func readSuspender(r *fastcbor.Reader, v *Suspender) {
 			fastcbor.ReadText(r, &v.Credential)
 		case 2:
 			readRequester(r, &v.By)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendRisk(b []byte, v *Risk) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	if v.Settled != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 1), &v.Settled)
+	}
+	if v.Blocked != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 2), &v.Blocked)
+	}
+	if v.SeenDisabled != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 3), &v.SeenDisabled)
+	}
+	if len(v.Stolen) > 0 {
+		b = fastcbor.AppendSlice(m.Key(b, 4), &v.Stolen, func(b []byte, e *string) []byte { return fastcbor.AppendText(b, e) })
+	}
+	return m.End(b)
+}
+
+func readRisk(r *fastcbor.Reader, v *Risk) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadInt(r, &v.Settled)
+		case 2:
+			fastcbor.ReadInt(r, &v.Blocked)
+		case 3:
+			fastcbor.ReadInt(r, &v.SeenDisabled)
+		case 4:
+			fastcbor.ReadSlice(r, &v.Stolen, func(r *fastcbor.Reader, e *string) { fastcbor.ReadText(r, e) })
 		default:
 			r.GiveUp()
 		}
@@ -3474,6 +3528,31 @@ func readSpend(r *fastcbor.Reader, v *Spend) {
 			readTicket(r, &v.Ticket)
 		case 2:
 			fastcbor.ReadBool(r, &v.Keep)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendReportDirectory(b []byte, v *ReportDirectory) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	if v.Disabled {
+		b = fastcbor.AppendBool(m.Key(b, 1), &v.Disabled)
+	}
+	if v.PasswordChanged != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 2), &v.PasswordChanged)
+	}
+	return m.End(b)
+}
+
+func readReportDirectory(r *fastcbor.Reader, v *ReportDirectory) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadBool(r, &v.Disabled)
+		case 2:
+			fastcbor.ReadInt(r, &v.PasswordChanged)
 		default:
 			r.GiveUp()
 		}

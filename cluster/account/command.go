@@ -80,6 +80,8 @@ type Command struct {
 	VerifyBackupCode *VerifyBackupCode `cbor:"63,keyasint,omitempty"`
 	Spend            *Spend            `cbor:"64,keyasint,omitempty"`
 
+	ReportDirectory *ReportDirectory `cbor:"65,keyasint,omitempty"`
+
 	Veto            *Veto            `cbor:"59,keyasint,omitempty"`
 	SealPhones      *SealPhones      `cbor:"58,keyasint,omitempty"`
 	Presence        *ReportPresence  `cbor:"56,keyasint,omitempty"`
@@ -171,7 +173,7 @@ func (c *Command) kinds(yield func(kind) bool) {
 		yieldIfSet(yield, c.EnrolTwoStep) && yieldIfSet(yield, c.SendTwoStep) && yieldIfSet(yield, c.VerifyTwoStep) &&
 		yieldIfSet(yield, c.EndTwoStep) && yieldIfSet(yield, c.MakeRecoveryKey) &&
 		yieldIfSet(yield, c.StartRecovery) && yieldIfSet(yield, c.RecoveryAct) && yieldIfSet(yield, c.ResetPassword) &&
-		yieldIfSet(yield, c.RedeemGrant) && yieldIfSet(yield, c.Waive) &&
+		yieldIfSet(yield, c.RedeemGrant) && yieldIfSet(yield, c.Waive) && yieldIfSet(yield, c.ReportDirectory) &&
 		yieldIfSet(yield, c.ReportRefusal) && yieldIfSet(yield, c.CountRefusals)
 }
 

@@ -110,7 +110,7 @@ func (q *RevokeAppPassword) fingerprint() (kind uint8, about uint64) {
 	return requestRevokeAppPassword, digest(q.ID)
 }
 
-func (q *RevokeAppPassword) decide(_ Policy, prev *State, cmd *Command) Decision {
+func (q *RevokeAppPassword) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
 	id := q.ID
 	if id == "" {
@@ -119,6 +119,7 @@ func (q *RevokeAppPassword) decide(_ Policy, prev *State, cmd *Command) Decision
 		if decision.Entry != nil {
 			decision.Entry.Detail = strings.Join(revoked, " ") // 25 ids of 16 bytes are far below audit.MaxDetail
 		}
+		decision.notifyOfRevokedAppPasswords(policy, cmd, prev.AppPasswords.List)
 		return decision
 	}
 
@@ -131,16 +132,39 @@ func (q *RevokeAppPassword) decide(_ Policy, prev *State, cmd *Command) Decision
 	if len(next.AppPasswords.List) == 0 {
 		next.AppPasswords.List = nil
 	}
-	return saveAndRemember(next, cmd, verdict{outcome: Done, credential: id, clusterKey: PepperKey, subject: id})
+
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: id, clusterKey: PepperKey, subject: id})
+	decision.notifyOfRevokedAppPasswords(policy, cmd, prev.AppPasswords.List[i:i+1])
+	return decision
 }
 
 // revokeAppPasswords revokes all app passwords and returns their ids. s is the new state.
 func (s *State) revokeAppPasswords() (ids []string) {
-	for i := range s.AppPasswords.List {
-		ids = append(ids, s.AppPasswords.List[i].ID)
-	}
+	ids = s.AppPasswords.listIDs()
 	s.AppPasswords.List = nil
 	return ids
+}
+
+func (a *AppPasswords) listIDs() (ids []string) {
+	for i := range a.List {
+		ids = append(ids, a.List[i].ID)
+	}
+	return ids
+}
+
+// notifyOfRevokedAppPasswords tells the owner which app passwords have ended. A Wi-Fi or mail client doesn't say why it
+// can no longer connect. d.Next must be set.
+func (d *Decision) notifyOfRevokedAppPasswords(policy Policy, cmd *Command, revoked []AppPassword) {
+	if policy.Level < LevelContainment {
+		return
+	}
+
+	for i := range revoked {
+		d.addNotices(cmd, Notice{
+			Kind: NoticeDeviceRemoved, Credential: revoked[i].ID, Name: revoked[i].Label,
+			Device: NewDevice{Kind: "app_password"}, Devices: d.Next.devicesToNotify(&SignIn{}),
+		})
+	}
 }
 
 // VerifyAppPassword is one attempt to sign in with an app password. The node computes one MAC for each key version in

@@ -34,7 +34,7 @@ func (s *State) lostDeviceIndex(id string) int {
 type Lose struct {
 	Device string `cbor:"1,keyasint"`
 	Erased bool   `cbor:"2,keyasint,omitempty"`
-	SignIn string `cbor:"3,keyasint,omitempty"` // only for a passkey: see decidePasskeyRemoval
+	SignIn string `cbor:"3,keyasint,omitempty"` // the step-up, whose sessions go on; see LevelContainment
 }
 
 func (q *Lose) operationName() string {
@@ -53,8 +53,18 @@ func (q *Lose) fingerprint() (kind uint8, about uint64) {
 	return requestLose, digest(q.Device, q.operationName())
 }
 
-// decide removes the device as Remove does, and remembers that it was there.
+// decide removes the device. Nobody knows what else was on a lost one, so its first report ends that too.
 func (q *Lose) decide(policy Policy, prev *State, cmd *Command) Decision {
+	decision := q.removeDevice(policy, prev, cmd)
+	isNewLoss := !q.Erased && decision.Result.Outcome == Done && prev.lostDeviceIndex(q.Device) < 0
+	if isNewLoss && policy.Level >= LevelContainment {
+		decision.contain(policy, cmd, prev, eventLostPhone, q.SignIn)
+	}
+	return decision
+}
+
+// removeDevice removes the device as Remove does, and remembers that it was there.
+func (q *Lose) removeDevice(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
 	if i := prev.lostDeviceIndex(q.Device); i >= 0 {
 		next.Enrolment.Lost = slices.Clone(prev.Enrolment.Lost)

@@ -131,27 +131,17 @@ func (s *State) setSuspension(credential string, isSuspended bool) {
 	}
 }
 
-// endPendingAccess revokes what a thief may have begun and could finish after the suspension. Suspending the account
-// ends its proofs and unused seeds. Resuming a credential revokes the codes that were sent to it.
+// endPendingAccess revokes what a thief may have begun and could finish after the suspension. Resuming a credential
+// revokes the codes that were sent to it.
 func (q *Suspend) endPendingAccess(policy Policy, prev *State, cmd *Command, decision *Decision) {
 	switch next := decision.Next; {
 	case q.Lift: // only now, so that the log could tell a right code from a wrong one meanwhile
 		next.revokeChannelCodes(PhoneChannel(q.Credential))
 		next.revokeChannelCodes(DeviceChannel(q.Credential))
+	case q.Directory:
+		decision.contain(policy, cmd, prev, eventDisabledUser, "")
 	case q.Credential == "":
-		decision.endProofsAndTheirSeeds(policy, cmd, prev, nil)
-	}
-}
-
-// endProofsAndTheirSeeds invalidates all earlier second-factor checks, and removes the seeds that they authorised and
-// that nobody has used yet, except those in spared. d.Next must be set.
-func (d *Decision) endProofsAndTheirSeeds(policy Policy, cmd *Command, prev *State, spared []string) {
-	d.endAllProofs(policy, cmd, prev, "")
-	if next := d.Next; next.hasFactor() {
-		d.reportRemovedSeeds(cmd, next.removeSeeds(policy, func(credential Credential) bool {
-			return credential.Unused && credential.ID != next.Invitation.Credential &&
-				!slices.Contains(spared, credential.ID)
-		}))
+		decision.contain(policy, cmd, prev, eventSuspension, "")
 	}
 }
 

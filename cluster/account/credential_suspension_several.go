@@ -52,8 +52,10 @@ func (q *Suspend) decideForSeveral(policy Policy, prev *State, cmd *Command) Dec
 
 	if q.Stolen {
 		next.Management.Theft = cmp.Or(next.Management.Theft, next.Time)
-		decision.endProofsAndTheirSeeds(policy, cmd, prev, q.Credentials) // the reset is going to name these
-		decision.endTrustInBrowsers(policy, func(b *Browser) bool { return next.SuspendedAt(b.ID) == 0 })
+		decision.contain(policy, cmd, prev, eventLostPhone, "")
+		if policy.Level >= LevelContainment {
+			next.noteStolenAccess()
+		}
 	}
 	return decision
 }

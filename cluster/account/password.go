@@ -54,7 +54,7 @@ func (q *ChangePassword) decide(policy Policy, prev *State, cmd *Command) Decisi
 	}
 
 	detail := []string{"app-passwords"}
-	detail = append(detail, next.revokeAppPasswords()...)
+	detail = append(detail, prev.AppPasswords.listIDs()...)
 	notices := next.cancelSignIns(prev)
 	if q.Security {
 		detail = append(append(detail, "browsers"), next.removeBrowsers(everyBrowser)...)
@@ -90,9 +90,12 @@ func (q *ChangePassword) decide(policy Policy, prev *State, cmd *Command) Decisi
 		Kind: NoticePasswordChanged, Credential: q.Device, Devices: prev.devicesToNotify(&SignIn{}),
 	})
 	decision.addNotices(cmd, notices...)
-	if q.Security || policy.Level >= levelNewPasswordEndsProofs {
-		decision.endAllProofs(policy, cmd, prev, q.SignIn)
+
+	event := next.settlePasswordChange(policy, next.Time, eventPortalPasswordChange)
+	if q.Security {
+		event = eventPasswordChangeAtRisk
 	}
+	decision.contain(policy, cmd, prev, event, q.SignIn)
 	if waitStarted {
 		decision.notifyOfRemovalWait(cmd, prev)
 	}

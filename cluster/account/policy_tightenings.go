@@ -13,6 +13,9 @@ type Tightenings struct {
 	Browsers   uint32 `cbor:"6,keyasint,omitempty"` // trusted browsers, and web apps, which can stand in for them
 
 	Waivers uint32 `cbor:"110,keyasint,omitempty"` // any change of a waiver
+
+	// Recoveries counts how often recoveries were turned off. The state machine counts them, from LevelContainment on.
+	Recoveries uint32 `cbor:"60,keyasint,omitempty"`
 }
 
 // CountChange returns the counters after a policy change. It adds one for each sign-in method that next restricts more
@@ -44,6 +47,10 @@ func (s *State) ApplyTightenings(tightenings Tightenings) *State {
 
 	next := *s
 	next.Tightenings = tightenings
+	if tightenings.Recoveries != s.Tightenings.Recoveries && s.Access.Recovery.Running(s.Time) {
+		next.endRecovery(RecoveryEndCancelled, "")
+		next.Access.Next = s.Access.Next // it may have been the owner's, so the pause after a veto doesn't apply
+	}
 
 	// Nothing says any more whether the policy would refuse a factor that was removed.
 	next.SignIns = copyWithout(next.SignIns, func(x SignIn) bool { return x.HasOutlivedFactor })

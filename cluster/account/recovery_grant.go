@@ -195,16 +195,15 @@ func (q *RedeemGrant) decide(policy Policy, prev *State, cmd *Command) Decision 
 	default:
 		result.outcome, result.credential = Done, grant.By
 		next.revokeGrant(GrantReset)
-		revoked := next.revokeAppPasswords()
+		revoked := prev.AppPasswords.listIDs()
 		cancelled := next.cancelSignIns(prev)
 		decision := saveAndRemember(next, cmd, result)
 		if len(revoked) > 0 && decision.Entry != nil {
 			decision.Entry.Detail = "app passwords revoked: " + strings.Join(revoked, " ")
 		}
 		decision.addNotices(cmd, cancelled...)
-		if policy.Level >= levelNewPasswordEndsProofs {
-			decision.endAllProofs(policy, cmd, prev, prev.findSignInOfGrant(grant))
-		}
+		event := next.settlePasswordChange(policy, next.Time, eventPortalPasswordChange)
+		decision.contain(policy, cmd, prev, event, prev.findSignInOfGrant(grant))
 		decision.addNotices(cmd, Notice{
 			Kind: NoticePasswordReset, Credential: grant.By, Devices: prev.devicesToNotify(&SignIn{}),
 		})

@@ -163,6 +163,8 @@ const (
 	requestEndSession
 )
 
+const requestReportDirectory uint8 = 109
+
 const (
 	requestWaive         uint8 = 110
 	requestReportRefusal uint8 = 205

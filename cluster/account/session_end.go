@@ -2,7 +2,6 @@ package account
 
 import (
 	"slices"
-	"strings"
 
 	"strongroom.internal/cluster/audit"
 )
@@ -62,12 +61,7 @@ func (q *EndSession) decide(policy Policy, prev *State, cmd *Command) Decision {
 	sessions := decision.editSessions(prev)
 	sessions.List = slices.DeleteFunc(sessions.List, isEnded)
 	if q.Session == audit.AllSessions {
-		if policy.Level >= levelSeedsEndWithSessions {
-			decision.endProofsAndTheirSeeds(policy, cmd, prev, nil)
-		} else {
-			decision.endAllProofs(policy, cmd, prev, "")
-		}
-		decision.endTrustInBrowsers(policy, everyBrowser)
+		decision.contain(policy, cmd, prev, eventSignOutEverywhere, "")
 	}
 	return decision
 }
@@ -88,8 +82,6 @@ func (d *Decision) endTrustInBrowsers(policy Policy, isEnded func(*Browser) bool
 	}
 
 	if ended := d.Next.removeBrowsers(isEnded); len(ended) > 0 {
-		d.addEntry(new(EndTrust).operationName(), "", "")
-		entry := d.Also[len(d.Also)-1]
-		entry.KeyVersion, entry.MACs, entry.Detail = 0, 0, strings.Join(ended, " ")
+		d.logRevocation(new(EndTrust).operationName(), "", ended)
 	}
 }

@@ -72,13 +72,17 @@ func (d *Decision) endAllProofs(policy Policy, cmd *Command, prev *State, spared
 	if policy.Level < levelProofsEndForGood {
 		return
 	}
-	next := d.Next
-	next.EndedProofs.All++
-	next.removeVerifiedSignIns(spared)
-	next.TwoStep.Proved = 0
-	next.revokeGrant(GrantReset)
-	next.revokeGrant(GrantRecovery) // the recovery goes on, and can be asked for another grant
-	d.addNotices(cmd, next.cancelSignIns(prev)...)
+	d.Next.endFinishedProofs(spared)
+	d.addNotices(cmd, d.Next.cancelSignIns(prev)...)
+}
+
+// endFinishedProofs is endAllProofs, but leaves the open sign-ins. s is the new state.
+func (s *State) endFinishedProofs(spared string) {
+	s.EndedProofs.All++
+	s.removeVerifiedSignIns(spared)
+	s.TwoStep.Proved = 0
+	s.revokeGrant(GrantReset)
+	s.revokeGrant(GrantRecovery) // the recovery goes on, and can be asked for another grant
 }
 
 // endProofsOf permanently invalidates the proofs that were made with one credential, except that of the sign-in spared.

@@ -65,6 +65,8 @@ type State struct {
 	Warnings   Warnings    `cbor:"50,keyasint,omitzero"`
 	Suspenders []Suspender `cbor:"51,keyasint,omitempty"`
 
+	Risk Risk `cbor:"60,keyasint,omitzero"`
+
 	// Sessions holds the account's sessions, which are stored in a separate record. Read them before a command that
 	// NeedsSessions, and store Decision.Sessions.
 	Sessions Sessions `cbor:"-"`
@@ -117,6 +119,7 @@ func (s *State) validate() error {
 	s.Invitation.validate(v)
 	s.Tickets.validate(v)
 	s.EndedProofs.validate(v)
+	s.Risk.validate(v)
 	v.check(!s.Phantom || len(s.Access.Grants) == 0, "phantom", "has grants")
 	v.check(!s.Phantom || s.Enrolment.Mode == Unprotected && len(s.Enrolment.Lost) == 0,
 		"phantom", "has fields that are only for real accounts")

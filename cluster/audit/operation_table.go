@@ -83,6 +83,7 @@ var operations = map[string]Operation{
 	"cancel-removal":               {Kind: KindAccount, Words: "Cancel a removal that was waiting"},
 	"change-password":              {Kind: KindAccount, Words: "Report a changed password"},
 	"change-password-for-security": {Kind: KindAccount, Words: "Report a password that was changed for security"},
+	"report-directory":             {Kind: KindAccount, Words: "Report a disabled user or a new directory password"},
 	"create-account":               {Kind: KindAccount, Words: "Create the account"},
 	"delete-account":               {Kind: KindAccount, Words: "Delete the account"},
 	"give-recovery-evidence":       {Kind: KindAccount, Words: "Give evidence for an account recovery"},

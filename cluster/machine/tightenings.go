@@ -23,9 +23,18 @@ func (p *SetPolicy) prepareTightenings(tx Tx, old *account.Policy) (write func()
 	if err != nil {
 		return nil, err
 	}
+	endsRecoveries, err := State{tx}.AtLeast(account.LevelContainment)
+	if err != nil {
+		return nil, err
+	}
+
 	before, err := State{tx}.readTightenings(p.Tenant)
 	return func() {
-		if after := before.CountChange(old, &p.Policy); isCounted && after != before {
+		after := before.CountChange(old, &p.Policy)
+		if endsRecoveries && old.Recovery.Allow && !p.Policy.Recovery.Allow {
+			after.Recoveries++
+		}
+		if isCounted && after != before {
 			tx.Set([]byte(tighteningsPrefix+p.Tenant), Encode(after))
 		}
 	}, err

@@ -42,10 +42,9 @@ func TestNobodyGetsInByAnotherDoor(t *testing.T) {
 			t.Fatalf("after %s the recovery is %+v, %v", who, x, err)
 		}
 	}
-	for _, days := range []int{1, 0} { // whatever policy operators set
+	for _, days := range []int{1, 0} { // whatever wait operators set
 		alice.Policy(func(p *wire.Policy) {
-			p.RecoveryWaitDays, p.RecoveryFloorDays, p.AllowRecovery = days, days,
-				days > 0
+			p.RecoveryWaitDays, p.RecoveryFloorDays, p.AllowRecovery = days, days, true
 		})
 		waiting("another policy")
 	}

@@ -45,7 +45,7 @@ Only an enroller can lift a suspension here; officers do it with a proposal. The
 independent.
 
 From feature level 5 on, the proofs from before a suspension stay ended when it is lifted: see Proof. The suspension of an account also
-cancels its open sign-ins.`,
+cancels its open sign-ins and, from level 8 on, a pending recovery.`,
 		(*API).putSuspension),
 	newOperation("POST /v1/accounts/{account}/vetoes", verifier|enroller, "veto", "Stop a deletion, a recovery, a reset or a temporary pass", `
 For the link in your message about it. It works while the account is locked, and needs no device and no phone.`,
@@ -62,11 +62,13 @@ that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
 	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Tell that the password was changed", `
 App passwords and open sign-ins end, and from feature level 6 on, all proofs but that of Step-Up.
+If password_watch says that the account is at risk, trusted browsers and a pending recovery end too.
 With security, browsers and devices are removed too, and authenticators, passkeys and
 backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys of
 a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension of what is theirs.
 
 To reset a forgotten password, send the grant right before you set the new password.`, (*API).changePassword),
+	reportDirectoryOperation,
 	newOperation("GET /v1/eligibility", verifier|enroller|helpdesk, "get-eligibility", "Ask whether protection is possible", `
 Ask about a device, an account, or both. With a person's id, the answer names that person's account.`, (*API).getEligibility),
 }
@@ -201,6 +203,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 		w.Waiver = nil
 	}
 
+	w.PasswordWatch = wirePasswordWatch(state)
 	w.Person, w.Directory = wirePerson(state)
 	if err := a.addWebAppFields(c, w, policy, state); err != nil {
 		return nil, err

@@ -140,6 +140,9 @@ func (a *API) prepareAccountReset(ctx context.Context, c *call, p account.Policy
 
 	has := wireCredentials(p, state, now)
 	for _, id := range x.Credentials {
+		if state.WasRemovedAsStolen(id) {
+			continue
+		}
 		if !slices.ContainsFunc(has, func(k wire.Credential) bool { return k.ID == id && (k.Kind != wire.KindRecoveryKey || r.Resume) }) {
 			return reset, invalidField(field, "names a credential that the account doesn't have, or a recovery key: name its phone")
 		}

@@ -152,7 +152,7 @@ func (a *API) changeCredential(ctx context.Context, c *call, r *wire.CredentialC
 	switch {
 	case r.State != "":
 		cmd.Lose = &account.Lose{Device: c.ID, Erased: r.State == wire.StateErased}
-		if state.Passkey(c.ID) != nil {
+		if state.Passkey(c.ID) != nil || !cmd.Lose.Erased && a.node.AtLevel(account.LevelContainment) {
 			cmd.Lose.SignIn = c.StepUp
 		}
 	case r.SignedIn != nil:
