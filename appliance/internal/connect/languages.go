@@ -11,7 +11,7 @@ type languageSettings struct {
 	DefaultLanguage string `toml:"default_language" example:"\"de\""`
 	// The languages that are offered. Default: `en`, `de`, `fr`, `es`, and those in `texts_dir`.
 	Languages []string `toml:"languages" example:"[\"en\", \"de\"]"`
-	// The folder with your own texts, in one file for each language, such as `de.toml`. See [languages.md](languages.md). Limits: 32
+	// The folder with your own texts, in one file for each language, such as `de.toml`. See [Languages](portal.md#languages). Limits: 32
 	// files of 1 MiB; a text has up to 1,000 bytes.
 	TextsDir string `toml:"texts_dir" path:""`
 }

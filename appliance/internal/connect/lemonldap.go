@@ -84,7 +84,7 @@ type ldapForLemonLDAP struct {
 }
 
 func (d ldapForLemonLDAP) Find(ctx context.Context, name string) (lemonldap.Person, error) {
-	person, account, err := d.directory.FindWithAccount(ctx, d.cluster, name)
+	person, account, err := d.directory.FindForSignIn(ctx, d.cluster, name)
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		return lemonldap.Person{Login: person.Login, Refused: string(refusal)}, nil
 	}

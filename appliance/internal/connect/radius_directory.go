@@ -40,9 +40,11 @@ func (d ldapForRadius) Authenticate(ctx context.Context, name string, password w
 
 // findRadiusPerson adds the account to an answer of the directory.
 func (d ldapForRadius) findRadiusPerson(ctx context.Context, p directory.Person, err error) (radius.Person, error) {
+	d.ReportIfDisabled(ctx, d.cluster, p, err)
+
 	var account string
 	if err == nil {
-		account, err = p.FindAccount(ctx, d.cluster)
+		account, err = p.FindAccountAndReport(ctx, d.cluster)
 	}
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		return radius.Person{

@@ -75,6 +75,8 @@ func (d *Desk) findSubjectByLogin(ctx context.Context, login string) (subject, e
 	} else if why == "" && err != nil {
 		return subject{}, err
 	}
+	d.reportDirectoryChanges(ctx, person)
+
 	s := subject{Person: &person}
 	account, err := person.FindAccount(ctx, d.Keys.Verifier)
 	if s.Refusal = directory.RefusalOf(err); s.Refusal != "" {
@@ -104,12 +106,23 @@ func (d *Desk) findSubjectByAccount(ctx context.Context, account string) (subjec
 	} else if why == "" && err != nil {
 		return subject{}, err
 	}
+	if hasRevoked, _ := person.ReportChanges(ctx, d.Keys.Verifier, a); hasRevoked {
+		if a, err = d.Keys.Helpdesk.GetAccount(ctx, account); err != nil {
+			return subject{}, err
+		}
+	}
+
 	s := subject{Person: &person, Account: a}
 	s.HasOtherAccount, err = d.hasOtherAccount(ctx, person, a)
 	if s.Refusal = directory.RefusalOf(err); s.Refusal != "" {
 		return s, nil
 	}
 	return s, err
+}
+
+// reportDirectoryChanges brings a user's account up to date before staff see it. A failure must not hide the page.
+func (d *Desk) reportDirectoryChanges(ctx context.Context, person directory.Person) {
+	_, _ = person.FindAccountAndReport(ctx, d.Keys.Verifier)
 }
 
 func (d *Desk) hasOtherAccount(ctx context.Context, person directory.Person, a *wire.Account) (bool, error) {

@@ -117,13 +117,17 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		http.Redirect(w, r, newPasswordPath, http.StatusSeeOther)
 		return
 	}
+	if c.form.Get("do") == "lost" {
+		p.handleLossReport(w, r, c)
+		return
+	}
 	if reason := cmp.Or(c.refusalReason(), p.findObstacleToPhone(r, c)); reason != "" {
 		p.phoneNumbers.keepRefusedNumber(w, c)
 		p.redirectHome(w, r, errorFlash(reason))
 		return
 	}
 	if question := c.findQuestion(); question != "" {
-		p.showQuestion(w, r, c, question)
+		p.renderPage(w, r, view{Page: "question", Title: question + ".title", Data: p.describeQuestion(r, c, question)})
 		return
 	}
 	if c.changeToSign() != nil && !c.steppedUp || c.needsFreshProof() && !p.hasRecentProof(r, c, maxProofAge) {
@@ -168,8 +172,6 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		p.enrolment.redirectToIssuedCodes(w, r, issued)
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
 		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal(), ShownIn: c.ref()})
-	case do == "lost":
-		p.redirectHome(w, r, p.closeWhatWasLost(w, r, c, infoFlash(done)))
 	case do == "protection-on":
 		p.protection.showProtectionIsOn(w, r, c.ref(), answer.Issued)
 	case do == "keys-only-on":
@@ -234,12 +236,18 @@ func (p *myAccount) lacksRequiredPasskey(r *http.Request, c accountChange) bool 
 
 // beginStepUp asks for a second factor, and then makes the change, so that nothing has to be typed again.
 func (p *myAccount) beginStepUp(w http.ResponseWriter, r *http.Request, c accountChange) {
-	carry := url.Values{}
+	carry := url.Values{numbersField: c.listTickedNumbers()}
 	for _, field := range []string{"do", "id", "name", "number", "channel", "passkey", "sign_in", "sure"} {
 		carry.Set(field, c.form.Get(field))
 	}
+
+	continues := c.ID
+	if c.isBorrowed { // the proof opens the first session on "My account"
+		continues = ""
+		carry.Set(ssoField, c.ID)
+	}
 	p.secondFactor.beginStep(w, r, step{
-		For: "account", Account: c.Account, Name: c.Name, Person: c.Person, Change: true, Continues: c.ID,
+		For: "account", Account: c.Account, Name: c.Name, Person: c.Person, Change: true, Continues: continues,
 		Carry: carry.Encode(), changeToSign: c.changeToSign(),
 	})
 }
@@ -265,9 +273,6 @@ func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire
 	case "protection-on":
 		device := &wire.Device{ID: findDeviceForProtection(c.account)}
 		answer, err = p.Cluster.PutProtection(ctx, c.Account, wire.ProtectionChange{Mode: wire.ProtectionTwoFactor, Device: device})
-	case "lost":
-		done = "account.done.lost"
-		answer, err = p.Cluster.ChangeCredential(ctx, c.Account, id, wire.CredentialChange{State: wire.StateLost})
 	case "erased":
 		done = "account.done.erased"
 		answer, err = p.Cluster.ChangeCredential(ctx, c.Account, id, wire.CredentialChange{State: wire.StateErased})

@@ -19,6 +19,8 @@ type accountPage struct {
 	Sessions    []sessionRow
 	Warning     *wire.Warning
 
+	OpenApplications string // those without back-channel logout
+
 	HasExposedCodes bool // the backup codes may be on a phone that is gone
 
 	Instructions []string // what to type at the gateways
@@ -96,6 +98,7 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 		Credentials:       arrangeCredentials(naming.ListCredentials(a, s.Name, p.languageOf(r)), a.Protection.KeysOnly),
 		Sessions:          p.listSessions(w, r, s, a),
 		Warning:           findOpenWarning(a),
+		OpenApplications:  strings.Join(a.ApplicationsWithoutLogout, ", "),
 		Instructions:      letters.DescribeGateways(p.languageOf(r), outlook),
 		CodeServices:      strings.Join(codeServices, ", "),
 		HasExposedCodes:   offers.BackupCodes && hasExposedCodes(a),
@@ -182,7 +185,8 @@ func (c accountChange) findQuestion() string {
 	return ""
 }
 
-func (p *myAccount) showQuestion(w http.ResponseWriter, r *http.Request, c accountChange, question string) {
+// describeQuestion returns the template data of the page that asks before a change.
+func (p *myAccount) describeQuestion(r *http.Request, c accountChange, question string) map[string]any {
 	id := c.form.Get("id")
 	data := map[string]any{"Question": question, "Do": c.form.Get("do"), "ID": id}
 	if k, l := findCredential(c.account, id), p.languageOf(r); k != nil {
@@ -196,5 +200,5 @@ func (p *myAccount) showQuestion(w http.ResponseWriter, r *http.Request, c accou
 	} else if c.By[id] != 0 {
 		data["Warning"] = "ask.signs-out"
 	}
-	p.renderPage(w, r, view{Page: "question", Title: question + ".title", Data: data})
+	return data
 }

@@ -79,9 +79,16 @@ func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from ste
 		return
 	}
 
+	form, _ := url.ParseQuery(from.Carry)
+	if form.Has(ssoField) && !isSessionListed(a, form.Get(ssoField)) { // the user has signed out while the page was open
+		p.tryToEndClusterSession(r.Context(), s.Account, s.ID)
+		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
+		return
+	}
+
 	p.sessions.setSessionCookie(w, r, s)
 	p.detours.addProofToDetour(w, r, a, by)
-	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && isValid {
+	if len(form) > 0 && isValid {
 		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: form, steppedUp: true})
 		return
 	}

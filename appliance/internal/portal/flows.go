@@ -197,6 +197,7 @@ func (f *flows) setCallbacks() {
 	f.secondFactor.waivers = f.waivers
 	f.site.findDetour = f.detours.readDetour
 	f.site.keptPages.hasSessionEnded = f.sessions.hasSessionEnded
+	f.sessions.readSSOSession = f.ssoSessions.readSSOSession
 	f.sessions.resumePrompt = f.prompt.resumePrompt
 	f.secondFactor.reopenPrompt = f.prompt.reopenPrompt
 	f.enrolment.handleAccountChange = f.myAccount.handleAccountChange

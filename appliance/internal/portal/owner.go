@@ -61,6 +61,7 @@ func (p *people) checkOwner(ctx context.Context, a *wire.Account, found personRe
 			err = nil
 		}
 	}
+	err = p.applyDirectoryChanges(ctx, a, person, err)
 	if err == nil && found.Password.IsOutdated(person, time.Now()) {
 		err = directory.ErrOldPassword
 	}
@@ -130,6 +131,7 @@ func (p *people) findNamedAccount(ctx context.Context, name string, asksDirector
 	if person, err = p.Directory.Find(ctx, name, p.StripDomains...); err == nil {
 		account, err = person.FindConfirmedAccount(ctx, p.Cluster)
 	}
+	p.Directory.ReportIfDisabled(ctx, p.Cluster, person, err)
 	return person, account, err
 }
 

@@ -28,6 +28,7 @@ func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name stri
 		return directory.Person{}, errorFlash("password.too-many"), http.StatusTooManyRequests
 	}
 	person, err := p.Directory.Authenticate(r.Context(), name, password, p.StripDomains...)
+	p.Directory.ReportIfDisabled(r.Context(), p.Cluster, person, err)
 	why := directory.RefusalOf(err)
 	if why != "" { // the log never gets what was typed as the name: people type passwords there
 		p.Log.Info("password refused", "reason", string(why), "login", person.Login, "address", clientAddress(r))

@@ -3,7 +3,6 @@ package portal
 import (
 	"net/http"
 	"net/url"
-	"slices"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -68,8 +67,11 @@ func (p *passwordChange) handleNewPassword(w http.ResponseWriter, r *http.Reques
 	}
 
 	changed := infoFlash("new-password.done")
-	if slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.Kind == wire.KindAppPassword }) {
+	if hasCredentialOfKind(a, wire.KindAppPassword) {
 		changed = changed.followedBy("new-password.app-passwords")
+	}
+	if a.PasswordWatch != nil && a.PasswordWatch.AtRisk {
+		changed = changed.followedBy("new-password.after-warning").withOpenApplications(a)
 	}
 	if p.logout.endSessions(w, r) {
 		p.redirectHome(w, r, changed)

@@ -95,7 +95,7 @@ func (p *expiredPasswords) openRenewal(w http.ResponseWriter, r *http.Request, s
 	renewal.Carry, renewal.Proof = s.Carry, by
 
 	var warning flash
-	if slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.Kind == wire.KindAppPassword }) {
+	if hasCredentialOfKind(a, wire.KindAppPassword) {
 		warning = infoFlash("new-password.app-passwords-end")
 	}
 	p.showRenewalPage(w, r, renewal, warning, http.StatusOK)

@@ -21,8 +21,9 @@ type sessions struct {
 	Directory *directory.Directory
 	OIDC      *oidc.Provider
 
-	// A callback into a flow that is built later.
-	resumePrompt http.HandlerFunc
+	// Callbacks into flows that are built later.
+	resumePrompt   http.HandlerFunc
+	readSSOSession func(http.ResponseWriter, *http.Request) (_ ssoSession, ok bool)
 }
 
 // session is a person on "my account". Its cookie leads to the cluster's session, which is compared with the directory on each request.
@@ -37,6 +38,8 @@ type session struct {
 	Key   keyRef `json:",omitzero"`
 	ID    string `json:",omitzero"` // in the cluster
 	keyID string // is computed from the browser's cookies, and never sealed
+
+	isBorrowed bool // see borrowSSOSession
 }
 
 // sessionRef names the cluster's session in which a secret was shown. Once that has ended, the secret isn't shown again. The zero value
@@ -79,7 +82,10 @@ func (p *sessions) setSessionCookie(w http.ResponseWriter, r *http.Request, s se
 
 // refreshSession reports whether a session counts, and takes its proof from the cluster's list.
 func (p *sessions) refreshSession(s *session, a *wire.Account) (isValid bool) {
-	if a.Account != s.Account {
+	if s.isBorrowed && isSpellingOf(s.Account, a) { // the tenant may fold names
+		s.Account = a.Account
+	}
+	if a.Account != s.Account || s.isBorrowed && a.Person != nil && a.Person.ID != s.Person.ID {
 		return false
 	}
 	if s.keyID == "" {
@@ -135,20 +141,34 @@ func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.
 	return a, nil
 }
 
+// findSession returns the browser's session on "My account", or else that of single sign-on. The account is nil if
+// neither is valid.
+func (p *sessions) findSession(w http.ResponseWriter, r *http.Request) (s session, a *wire.Account, err error) {
+	s, ok := p.readSession(w, r)
+	if ok {
+		if a, err = p.findAccountOfSession(r.Context(), &s); a != nil || err != nil {
+			return s, a, err
+		}
+	}
+
+	if s, ok = p.borrowSSOSession(w, r); ok {
+		a, err = p.findAccountOfSession(r.Context(), &s)
+	}
+	return s, a, err
+}
+
 // requireSession asks for the password unless the request has a valid session.
 func (p *sessions) requireSession(next func(http.ResponseWriter, *http.Request, session, *wire.Account)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if s, ok := p.readSession(w, r); ok {
-			a, err := p.findAccountOfSession(r.Context(), &s)
-			if err != nil {
-				p.showCallError(w, r, "checking a session", err)
-				return
-			}
-			if a != nil {
-				next(w, r, s, a)
-				return
-			}
+		switch s, a, err := p.findSession(w, r); {
+		case err != nil:
+			p.showCallError(w, r, "checking a session", err)
+			return
+		case a != nil:
+			next(w, r, s, a)
+			return
 		}
+
 		said := p.takeFlash(w, r)
 		if p.readCookie(r, sessionCookie) != "" || r.Method == http.MethodPost {
 			p.setCookie(w, sessionCookie, "", 0)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
@@ -105,6 +106,9 @@ func (p *sessions) requestSessions(w http.ResponseWriter, r *http.Request, a *wi
 		}
 		addTokenUse(use)
 		password = cmp.Or(password, d.Person.Password)
+	}
+	if password == (directory.PasswordMark{}) {
+		password = p.people.markPasswordOfOwner(r.Context(), a, q)
 	}
 	q.PasswordMark = password.Encode()
 	return q, key

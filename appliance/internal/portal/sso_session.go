@@ -140,7 +140,7 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 	case g.KeyID != "" && g.Method != wire.Waived && a.FindSession(g.KeyID) == nil, p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
 		err = errSignInEnded
 	default:
-		person, err = p.recheckPerson(ctx, g, cmp.Or(a.FindSession(g.KeyID), &wire.Session{}))
+		person, err = p.recheckPerson(ctx, g, a)
 	}
 	if directory.RefusalOf(err) != "" {
 		err = errSignInEnded
@@ -148,13 +148,17 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 	return person, a, err
 }
 
-// recheckPerson asks the directory about the person of a session, and ends that in the cluster if they have a new password.
-func (p *ssoSessions) recheckPerson(ctx context.Context, g authorisationCode, held *wire.Session) (directory.Person, error) {
+// recheckPerson asks the directory about the person of a session, and ends that in the cluster if they have left or
+// have a new password.
+func (p *ssoSessions) recheckPerson(ctx context.Context, g authorisationCode, a *wire.Account) (directory.Person, error) {
+	held := cmp.Or(a.FindSession(g.KeyID), &wire.Session{})
 	detail := directory.WithoutGroups // accessRules asks for them if it needs them
 	if slices.Contains(g.TokenClaims, "groups") || slices.Contains(g.UserinfoClaims, "groups") {
 		detail = directory.WithGroups
 	}
 	person, err := p.Directory.Recheck(ctx, g.Person.ID, detail)
+	err = p.people.applyDirectoryChanges(ctx, a, person, err)
+
 	sealed, stored := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}, directory.ParsePasswordMark(held.PasswordMark)
 	if now := time.Now(); err == nil && (sealed.IsOutdated(person, now) || stored.IsOutdated(person, now)) {
 		err = directory.ErrOldPassword

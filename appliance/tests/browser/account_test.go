@@ -153,6 +153,17 @@ func (w *accountWalk) findLostPhone() {
 		w.seeScreen(screen, "find, lock or erase a phone")
 	}
 
+	w.Click("#sign-out")
+	w.enterPassword(site.ChosenPassword)
+	w.Click("#unlock") // which is no fresh proof
+	w.Click("#lost-phone summary")
+	w.Click("#lost-phone [value=lost]")
+	w.seeScreen("suspend-lost", "you need no code")
+	w.Click("#sure")
+	w.seeScreen("suspended-lost", "It is suspended")
+
+	w.enterPassword(site.ChosenPassword)
+	w.enterBackupCode()
 	w.Click("#lost-phone summary")
 	checkLinks("lost-row")
 	w.Click("#lost-phone [value=lost]")

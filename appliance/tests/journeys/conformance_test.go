@@ -121,7 +121,7 @@ func (r relyingPartyRun) requireSameSignIn(first site.Tokens, parameters site.Fi
 func (r relyingPartyRun) requireSecondSignIn(parameters site.Fields, wait time.Duration) {
 	r.Helper()
 	first := readTime(r.signIn(nil), "auth_time")
-	awaitNextSecond(r, first.Add(wait))
+	site.AwaitNextSecond(r, first.Add(wait))
 	second := readTime(r.signIn(parameters), "auth_time")
 	r.require(second.After(first), "auth_time is %v, then %v", first, second)
 }

@@ -17,6 +17,7 @@ func checkStolenPhone(d *site.Desk) {
 	s.Directory.Add("cem")
 	app, _ := s.EnrolApp(s.InviteWithID("cem"))
 	securityKey := s.SignInWithCode("cem", app.NextCode()).AddPasskey()
+	s.SignInWithCode("cem", app.NextCode()).ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"})
 	pass := s.IssuePass("cem")
 	s.SignAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: "cem", InvitationSHA256: make([]byte, sha256.Size)}}, Invite: true})
 
@@ -27,6 +28,7 @@ func checkStolenPhone(d *site.Desk) {
 	form, _ := stolen.FindForm("/acts/stolen-phone", nil)
 	sent := form.FillIn(site.Fields{"ask": "yes", "mail-to": ""})
 	sent["credential"] = []string{s.FindNewestCredential("cem", wire.KindAuthenticator), s.FindNewestCredential("cem", wire.KindTemporaryPass)}
+	sent.Add("credential", s.FindNewestCredential("cem", wire.KindAppPassword)) // it is gone before the reset names it
 	proposal := hal.Post("/acts/stolen-phone", sent).RequireText("Waiting for officers")
 	if s.BeginVPN("cem").EnterCode(pass[0]).IsAccept() {
 		t.Error("the pass on the stolen phone opens the VPN")
@@ -59,7 +61,7 @@ func checkCopyOfSessionEnds(d *site.Desk) {
 	copied.Get("/").RequireName("sign-in")
 	staying.Get("/").RequireName("home")
 
-	awaitNextSecond(s.T, time.Now())
+	site.AwaitNextSecond(s.T, time.Now())
 	s.Directory.SetPassword("oscar", "Another password 7")
 	staying.Get("/").RequireName("sign-in")
 }

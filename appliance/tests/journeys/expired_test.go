@@ -111,7 +111,7 @@ func TestDirectorySignInGoesOnAfterAnExpiredPassword(t *testing.T) {
 		t.Errorf("the auditor's check of the token ends with %d", exitCode)
 	}
 
-	awaitNextSecond(t, time.Now())
+	site.AwaitNextSecond(t, time.Now())
 	s.Directory.SetPassword("ann", "Another password 7")
 	if form.Browser.HasSSOSession(site.ChatClient) {
 		t.Error("the session outlasts the next password")

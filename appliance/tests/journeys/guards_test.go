@@ -111,7 +111,7 @@ func TestNewPasswordInTheDirectoryEndsAllThatBeganBefore(t *testing.T) {
 	session, step := s.SignInWithCode("ann", app.NextCode()), s.NewBrowser().EnterPassword("ann")
 	qrCode, deviceLink := session.ChangeAccount(site.Fields{"do": "add-app"}), askForDevicePass(session)
 	code := s.NewBrowser().OpenPrompt("ann").EnterCode(app.NextCode()).ReadRedirect().Get("code")
-	awaitNextSecond(t, time.Now())
+	site.AwaitNextSecond(t, time.Now())
 	s.Directory.SetPassword("ann", site.ChosenPassword)
 	if s.Directory.Kind == "openldap" {
 		s.Directory.Set("ann", "pwdReset") // she needn't change it again

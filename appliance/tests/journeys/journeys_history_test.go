@@ -108,7 +108,7 @@ func loseOneOfTwoPhones(s *site.Site, name string) {
 	reported := laptop.ChangeAccount(site.Fields{"do": "lost", "id": old.ID}).RequireName("account")
 	reported.RequireText("All other sessions have ended").RequireText("Was your number")
 	reported.RequireText("Phone lost").RequireText("Phone (2) Trusted device")
-	if onPhone.HasSSOSession(site.TicketsClient) || trusted.IsSignedIn() || !laptop.HasSSOSession(site.TicketsClient) {
+	if onPhone.HasSSOSession(site.TicketsClient) || trusted.IsSignedIn() || !laptop.IsSignedIn() {
 		s.T.Error("another browser keeps its session, or the laptop has lost its own")
 	}
 	trusted.EnterPassword(name).RequireName("step")

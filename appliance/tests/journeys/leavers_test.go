@@ -153,6 +153,8 @@ func TestDirectoryClosesTheDeviceOfALeaver(t *testing.T) {
 		t.Errorf("a leaver's device allows a sign-in (%q), or begins to make backup codes", problem)
 	}
 	s.Directory.Enable("ann")
+	s.BeginVPN("ann") // the first sign-in has ended with the disabling
+	request = phone.AwaitInbox("").Requests[0]
 	s.Directory.Stop()
 	if _, problem := phone.Allow(request); problem != "" {
 		t.Errorf("while the directory is down, Allow gets %q", problem)

@@ -77,7 +77,7 @@ func TestNewcomerIsNotSignedInIfTheDoorHasClosedMeanwhile(t *testing.T) {
 		{"disabled", s.Directory.Disable, false},
 		{"suspended", s.SuspendAccount, false},
 		{"changed", func(login string) {
-			awaitNextSecond(t, time.Now())
+			site.AwaitNextSecond(t, time.Now())
 			s.Directory.SetPassword(login, site.ChosenPassword)
 		}, false},
 		{"ruled", func(string) { s.SetRules(onlyPasskeys) }, false},

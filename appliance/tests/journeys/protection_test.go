@@ -1,7 +1,6 @@
 package journeys
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -91,8 +90,8 @@ func TestDirectoryLeaverChangesNoProtectionOrRecovery(t *testing.T) {
 	s.NewBrowser().OpenLink(link).RequireText("This link no longer works")
 	requireProtection(s, "ann", wire.ProtectionTwoFactor)
 	sent.Submit("/recovery/code", site.Fields{"code": code}).RequireText("You can’t sign in any more")
-	if evidence := s.ReadAccount("ann").Recovery.Evidence; slices.Contains(evidence, "phone_code") {
-		t.Errorf("a leaver's recovery has the evidence %q", evidence)
+	if running := s.ReadAccount("ann").Recovery; running != nil {
+		t.Errorf("a leaver still has the recovery %+v", running)
 	}
 
 	s.ChangePolicy(func(p *wire.Policy) { p.BornProtected = true })

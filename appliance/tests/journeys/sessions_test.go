@@ -64,7 +64,7 @@ func TestEndedSessionShowsItsSecretsNoMore(t *testing.T) {
 		"carl": func(name string) { s.RequireDone(s.Frontend.EndSession(t.Context(), name, wire.AllSessions)) },
 		"dora": s.Directory.Disable,
 		"emil": func(name string) {
-			awaitNextSecond(t, time.Now())
+			site.AwaitNextSecond(t, time.Now())
 			s.Directory.SetPassword(name, "Another password 7")
 		},
 	} {

@@ -1,8 +1,6 @@
 package journeys
 
 import (
-	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,29 +9,10 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/sys/unix"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/tests/rig"
 )
-
-// awaitNextSecond is for times that have no fractions. It reads the kernel's coarse clock, as slapd does through time(2).
-// That clock is some milliseconds behind time.Now. Only that lag is used, because a shifted date misses system calls.
-func awaitNextSecond(t testing.TB, after time.Time) {
-	t.Helper()
-	rig.Eventually(t, func(context.Context) error {
-		now := time.Now()
-		var coarse, exact unix.Timespec
-		rig.Check(t, unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &coarse))
-		rig.Check(t, unix.ClockGettime(unix.CLOCK_REALTIME, &exact))
-
-		if lag := time.Duration(exact.Nano() - coarse.Nano()); now.Add(-lag).Unix() <= after.Unix() {
-			return errors.New("the second isn't over")
-		}
-		return nil
-	})
-}
 
 // TestDirectoryAndOrdinaryClients has all its parts on one site, because a site is slow to start.
 func TestDirectoryAndOrdinaryClients(t *testing.T) {
@@ -94,7 +73,10 @@ func checkSSOEnds(s *site.Site) {
 		{"stolen", func(login string) { s.SuspendCredential(login, s.FindNewestCredential(login, wire.KindAuthenticator)) }, false},
 		{"disabled", s.Directory.Disable, false},
 		{"replaced", func(login string) { s.Directory.Delete(login); s.Directory.Add(login) }, false},
-		{"changed", func(login string) { awaitNextSecond(s.T, hired); s.Directory.SetPassword(login, "Another password 7") }, false},
+		{"changed", func(login string) {
+			site.AwaitNextSecond(s.T, hired)
+			s.Directory.SetPassword(login, "Another password 7")
+		}, false},
 		{"locked", s.Directory.Lock, true}, // any stranger can cause that
 	} {
 		u := s.HireSSOUser(row.login)
@@ -115,9 +97,6 @@ func checkSSOEnds(s *site.Site) {
 
 func checkSSOServesOnlyOrdinaryClients(s *site.Site) {
 	u := s.HireSSOUser("dora")
-	if u.IsSignedIn() {
-		s.T.Error("the session opens My account")
-	}
 	other := s.NewBrowser()
 	back := other.OpenPrompt("dora", site.AllScopes).EnterCode(u.App.NextCode())
 	if other.HasSSOSession(site.ChatClient) {
@@ -234,7 +213,7 @@ func checkSSOLogout(s *site.Site) {
 		s.T.Error("the session outlives a logout by POST")
 	}
 	u.SignInAgain(u.Authorise(site.ChatClient))
-	if u.EnterPassword("ines").EnterCode(u.App.NextCode()).Submit("/sign-out", nil); u.HasSSOSession(site.ChatClient) {
+	if u.Get("/").Submit("/sign-out", nil); u.HasSSOSession(site.ChatClient) {
 		s.T.Error("the session outlives the sign-out of My account")
 	}
 }

@@ -214,11 +214,19 @@ func TestPortalsFilesOpenNoOtherAccount(t *testing.T) {
 		t.Error("a sealed request sends her code to another address")
 	}
 
+	annsAppID := f.FindNewestCredential("ann", wire.KindAuthenticator)
+	if !strings.Contains(anns.Get("/").HTML, annsAppID) {
+		t.Fatal("her own page doesn't have the id by which this test recognises it")
+	}
+
 	bobs, forgeries := f.SignInWithCode("bob", f.app.NextCode()), f.listForgeries()
 	bobs.Authorise(site.ChatClient).EnterSSOPassword("bob").EnterCode(f.app.NextCode())
 	for name, forged := range forgeries {
-		if shown := f.resealCookie(bobs, "session", forged).Get("/"); forged["Account"] == "ann" && shown.Name() == "account" {
-			t.Errorf("%s opens her account", name)
+		withSession := f.resealCookie(bobs, "session", forged)
+		for _, b := range []*site.Browser{f.resealCookie(withSession, "sso", forged), withSession} {
+			if strings.Contains(b.Get("/").HTML, annsAppID) { // his own single sign-on may open his own account
+				t.Errorf("%s opens her account", name)
+			}
 		}
 		for _, clientID := range []string{site.ChatClient, site.PayrollClient} {
 			code := f.resealCookie(bobs, "sso", forged).Authorise(clientID, site.Fields{"prompt": "none"}).ReadRedirect().Get("code")

@@ -109,8 +109,15 @@ func canLoseDevice(h *history) bool { return len(h.listLosableDevices()) > 0 }
 func loseDevice(h *history) {
 	c := pick(h, h.listLosableDevices())
 	h.site.RequireDone(h.site.Frontend.ChangeCredential(h.t.Context(), person, c.id, wire.CredentialChange{State: wire.StateLost}))
-	for _, ended := range append(h.oracle.listLiving(wire.KindBrowser), c) {
-		h.oracle.endCredential(ended, c.name+" was reported lost")
+
+	reason := c.name + " was reported lost"
+	open := site.Filter(h.oracle.proofs, func(p *proof) bool { return p.credential == nil && p.endReason == "" })
+	h.oracle.endProofsAndTheirSeeds(reason)
+	for _, signIn := range open { // another factor can still finish them
+		signIn.endReason = ""
+	}
+	for _, ended := range append(h.oracle.listLiving(wire.KindBrowser, wire.KindAppPassword), c) {
+		h.oracle.endCredential(ended, reason)
 	}
 }
 

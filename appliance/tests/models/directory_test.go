@@ -9,7 +9,7 @@ import (
 )
 
 // The actions of this file change the person's entry in the directory, try the doors, and undo the change. The checks that follow
-// show that the account has lost nothing.
+// show that the account has lost no factor.
 
 const newName = "anna"
 
@@ -36,6 +36,8 @@ func endAndProlong(h *history) {
 func (h *history) tryAsLeaver(reason string) {
 	visits := h.planVisitsThroughDirectory()
 	h.oracle.leftReason = reason
+	h.site.NewBrowser().EnterPassword(person) // so that the portal sees it
+	h.oracle.blockUser(reason)
 	for _, v := range visits {
 		h.tryVisit(v)
 	}

@@ -167,7 +167,13 @@ func (o *oracle) setPasskeyRequired(required bool) {
 
 func (o *oracle) suspendAccount() {
 	o.account.isSuspended = true
-	o.endProofsAndTheirSeeds("the account was suspended")
+	o.blockUser("the account was suspended")
+}
+
+// blockUser is for a suspension or a disabling. What it only pauses ends with the next password.
+func (o *oracle) blockUser(reason string) {
+	o.endProofsAndTheirSeeds(reason)
+	o.account.isAtRisk = o.account.isAtRisk || len(o.listLiving(wire.KindBrowser, wire.KindAppPassword)) > 0
 }
 
 func (o *oracle) endProofsAndTheirSeeds(reason string) {

@@ -9,6 +9,7 @@
 //
 // rules_test.go has histories of their own, of access rules, groups and the waiver for several people.
 // In reach_test.go, a person with a password and one factor tries to get further than the rules allow.
+// In intruder_test.go, an attacker gets in once, and must have nothing left after each response that we recommend.
 // bystander_test.go asks the opposite: do uninvolved users still get in after routine events? A new safeguard needs a
 // row in its routineEvents or its lockoutExceptions.
 //

@@ -82,10 +82,8 @@ func suspendStolenPhone(h *history) {
 	h.site.PutSuspension(person, request)
 	h.oracle.account.isTheftReported = true
 	h.oracle.endProofsAndTheirSeeds("a phone was reported stolen")
-	for _, c := range h.oracle.listLiving(wire.KindBrowser) {
-		if !c.isSuspended {
-			h.oracle.endCredential(c, "a phone was reported stolen")
-		}
+	for _, c := range h.oracle.listLiving(wire.KindBrowser, wire.KindAppPassword) {
+		h.oracle.endCredential(c, "a phone was reported stolen")
 	}
 }
 

@@ -36,6 +36,7 @@ type accountState struct {
 	isSuspended     bool
 	isKeysOnly      bool
 	isTheftReported bool
+	isAtRisk        bool      // for certain; denials and wrong codes can put it at risk too
 	erasure         *lifetime // nil unless it is a leaver's
 
 	protectionLink *protectionLink // nil while protection is off

@@ -73,6 +73,15 @@ func bringAnswerFromDesk(h *history) {
 // reportNewPassword leaves the directory alone, like one that doesn't date its passwords.
 func reportNewPassword(h *history) {
 	const reason = "the password was changed"
+	// The oracle doesn't count the history's wrong codes towards a warning, so the account has to tell of one.
+	if watch := h.site.ReadAccount(person).PasswordWatch; h.oracle.account.isAtRisk || watch != nil && watch.AtRisk {
+		h.oracle.account.isAtRisk = false
+		h.oracle.endProofsAndTheirSeeds(reason)
+		for _, c := range h.oracle.listLiving(wire.KindBrowser) {
+			h.oracle.endCredential(c, reason+" while the account was at risk")
+		}
+	}
+
 	h.site.RequireDone(h.site.Frontend.ChangePassword(h.t.Context(), person, wire.PasswordChange{}))
 	h.oracle.endAllProofs(reason)
 	for _, c := range h.oracle.listLiving(wire.KindAppPassword) {

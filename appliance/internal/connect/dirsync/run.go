@@ -173,6 +173,10 @@ func (s *Synchroniser) takeSteps(ctx context.Context, report *Report) error {
 // takeStep makes an account's changes in order, and returns those that are made.
 func (s *Synchroniser) takeStep(ctx context.Context, step Step) (done []Change, err error) {
 	for _, change := range step.Changes {
+		if change == Resume {
+			s.reportPasswordChange(ctx, step)
+		}
+
 		if change == Create || change == Update {
 			_, err = s.Cluster.PutAccount(ctx, step.Account, wire.NewAccount{Person: &step.Owner})
 		} else {
@@ -192,6 +196,21 @@ func (s *Synchroniser) takeStep(ctx context.Context, step Step) (done []Change, 
 		s.Log.Info(string(change), fields...)
 	}
 	return done, nil
+}
+
+// reportPasswordChange tells the cluster if a returning user has got a new password meanwhile. Otherwise, their old app
+// passwords would work again at connectors without a directory. A failure leaves the report to their next sign-in.
+func (s *Synchroniser) reportPasswordChange(ctx context.Context, step Step) {
+	a, err := s.Cluster.GetAccount(ctx, step.Account)
+	if err == nil && a.PasswordWatch != nil {
+		var person directory.Person
+		if person, err = s.Directory.Recheck(ctx, step.Owner.ID, directory.WithoutGroups); err == nil {
+			_, err = person.ReportChanges(ctx, s.Cluster, a)
+		}
+	}
+	if err != nil {
+		s.Log.Warn("checking a returning user for a new password", "login", step.Owner.Login, "error", err)
+	}
 }
 
 // progress logs how far long work has come. It is safe for concurrent use.

@@ -179,8 +179,10 @@ func (l *Login) findAccount(ctx context.Context, cluster *client.Client) error {
 	if err != nil && directory.RefusalOf(err) == "" {
 		return explainDirectoryFailure(err)
 	}
+
+	people.ReportIfDisabled(ctx, cluster, person, err)
 	if err == nil {
-		l.Account, err = person.FindAccount(ctx, cluster)
+		l.Account, err = person.FindAccountAndReport(ctx, cluster)
 	}
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		l.promptForCode("")

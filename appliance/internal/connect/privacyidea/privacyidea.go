@@ -141,7 +141,7 @@ func (x *exchange) admitPerson(ctx context.Context, gate *access.Gate) (context.
 	x.hasMethodRules = x.from.DescribeApplication().HasMethodRules(list)
 	account := x.account
 	if gate.Directory != nil {
-		x.person, account, err = gate.Directory.FindWithAccount(ctx, x.cluster, x.name, x.from.StripDomains...)
+		x.person, account, err = gate.Directory.FindForSignIn(ctx, x.cluster, x.name, x.from.StripDomains...)
 		x.account = strings.ToLower(strings.TrimSpace(x.account)) // for refuseSilently: the directory ignores these too
 	}
 	if x.person.Login != "" {

@@ -16,9 +16,14 @@ import (
 // FindAccount returns the name of the person's account, which may not exist yet. All connectors use it, so they agree on who somebody
 // is. ChooseAccount has the rule, and its Refusal is returned. Below feature level 5, no account has an id, and the name decides.
 func (p Person) FindAccount(ctx context.Context, cluster *client.Client) (string, error) {
+	return p.findAccount(ctx, cluster, map[string]*wire.Account{})
+}
+
+// findAccount is FindAccount, and stores the accounts that it has read by their names.
+func (p Person) findAccount(ctx context.Context, cluster *client.Client, read map[string]*wire.Account) (string, error) {
 	var found Candidates
 	for _, name := range p.spellings() {
-		candidate, err := readCandidate(ctx, cluster, name)
+		candidate, err := readCandidate(ctx, cluster, name, read)
 		if err != nil {
 			return "", err
 		}
@@ -37,31 +42,35 @@ func (p Person) FindAccount(ctx context.Context, cluster *client.Client) (string
 	case !hasProblem(err, "not-found") && !LacksPeopleIDs(err):
 		return "", fmt.Errorf("looking for a person's account: %w", err)
 	case isTaken:
-		if found.NamedByID, err = readCandidate(ctx, cluster, p.ID); err != nil {
+		if found.NamedByID, err = readCandidate(ctx, cluster, p.ID, read); err != nil {
 			return "", err
 		}
 	}
 	return p.ChooseAccount(found)
 }
 
-// FindConfirmedAccount is FindAccount for those who check receipts. If the account has another name than the directory gives, a majority
+// FindConfirmedAccount is FindAccountAndReport for those who check receipts. If the account has another name than the directory gives, a majority
 // of the nodes has to agree. Otherwise one node could offer an account of its own, whose passkey gets a good receipt.
 func (p Person) FindConfirmedAccount(ctx context.Context, cluster *client.Client) (string, error) {
-	account, err := p.FindAccount(ctx, cluster)
+	account, err := p.FindAccountAndReport(ctx, cluster)
 	if err != nil || slices.Contains(p.spellings(), account) {
 		return account, err
 	}
 	return cluster.AskMajority(ctx, func(ctx context.Context) (string, error) { return p.FindAccount(ctx, cluster) })
 }
 
-// readCandidate returns nil if there is no such account.
-func readCandidate(ctx context.Context, cluster *client.Client, name string) (*Candidate, error) {
+// readCandidate returns nil if there is no such account. Otherwise, it adds the account to read.
+func readCandidate(
+	ctx context.Context, cluster *client.Client, name string, read map[string]*wire.Account,
+) (*Candidate, error) {
 	a, err := cluster.GetAccount(ctx, name)
 	if hasProblem(err, "not-found", "invalid") {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("looking for a person's account: %w", err)
 	}
+
+	read[name] = a
 	candidate := &Candidate{
 		Name: name, Created: a.CreatedAt, // the name is ours, whatever the node says
 		InUse: a.HadFactor || !a.SuspendedAt.IsZero() || slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return !k.Unused }),

@@ -17,15 +17,20 @@ const errNoAddress Refusal = "the directory has no mail address for this person"
 // FindWithAccount is Find and then FindAccount: the way from a typed name to an account, where no password is checked. The name
 // can also be a person's id, as Nextcloud sends it.
 func (d *Directory) FindWithAccount(ctx context.Context, cluster *client.Client, name string, stripDomains ...string) (Person, string, error) {
-	p, err := d.Find(ctx, name, stripDomains...)
-	if _, isID := parseGUID(name); isID && errors.Is(err, ErrUnknownPerson) {
-		p, err = d.FindByID(ctx, name)
-	}
+	p, err := d.findByNameOrID(ctx, name, stripDomains)
 	if err != nil {
 		return p, "", err
 	}
 	account, err := p.FindAccount(ctx, cluster)
 	return p, account, err
+}
+
+func (d *Directory) findByNameOrID(ctx context.Context, name string, stripDomains []string) (Person, error) {
+	p, err := d.Find(ctx, name, stripDomains...)
+	if _, isID := parseGUID(name); isID && errors.Is(err, ErrUnknownPerson) {
+		return d.FindByID(ctx, name)
+	}
+	return p, err
 }
 
 // FindOwner is Find for the person of an account: by their id, or else by the account's name. Without an id, ErrUnknownPerson proves

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/http/httptest"
+	"path"
 	"regexp"
 	"sync"
 	"time"
@@ -73,8 +76,41 @@ func (c *Clock) convertRequestTimes(next http.Handler) http.Handler {
 		body = timeField.ReplaceAllFunc(body, c.convertTimeField)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.ContentLength = int64(len(body))
-		next.ServeHTTP(w, r)
+		if r.Method == http.MethodGet && path.Dir(r.URL.Path) == "/v1/accounts" {
+			c.convertPasswordWatch(w, r, next)
+		} else {
+			next.ServeHTTP(w, r)
+		}
 	})
+}
+
+var watchField = regexp.MustCompile(`"changed_after":"([^"]+)"`)
+
+// convertPasswordWatch serves an account with password_watch by the machine's clock, which the directory has too.
+func (c *Clock) convertPasswordWatch(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	answer := httptest.NewRecorder()
+	next.ServeHTTP(answer, r)
+	body := watchField.ReplaceAllFunc(answer.Body.Bytes(), func(field []byte) []byte {
+		nodeTime, _ := time.Parse(time.RFC3339Nano, string(watchField.FindSubmatch(field)[1]))
+		return fmt.Appendf(nil, `"changed_after":%q`, c.convertNodeTime(nodeTime).Format(time.RFC3339Nano))
+	})
+
+	maps.Copy(w.Header(), answer.Header())
+	w.Header().Del("Content-Length")
+	w.WriteHeader(answer.Code)
+	_, _ = w.Write(body)
+}
+
+// convertNodeTime is the reverse of convertMachineTime.
+func (c *Clock) convertNodeTime(at time.Time) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, j := range c.jumps {
+		if at.After(j.at) {
+			at = at.Add(-j.by)
+		}
+	}
+	return at
 }
 
 func (c *Clock) convertTimeField(field []byte) []byte {

@@ -36,6 +36,7 @@ type Config struct {
 	Company            bool // the directory is that of rig.StartCompany, and all connectors have [ldap]
 	NeedsCode          bool // the portal lacks passkey_is_enough
 	PortalWithoutLDAP  bool
+	ClientWithoutLDAP  bool   // the portal has [ldap], but its first client names accounts itself
 	Language           string // of its browsers; empty: they ask for none
 	PortalKeys         string // more lines for the top level of the portal's configuration
 
@@ -132,7 +133,10 @@ func (s *Site) StartPortal(address string) {
 	s.T.Helper()
 	ldap, tables := s.LDAPTable(), s.oidcTable()
 	if s.Config.PortalWithoutLDAP {
-		ldap, tables = "", strings.Replace(tables, "ldap = true\n", "", 1)
+		ldap = ""
+	}
+	if s.Config.PortalWithoutLDAP || s.Config.ClientWithoutLDAP {
+		tables = strings.Replace(tables, "ldap = true\n", "", 1)
 	}
 	if s.Config.PortalTables != nil {
 		tables += s.Config.PortalTables(s.Directory)

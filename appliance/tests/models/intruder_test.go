@@ -1,0 +1,202 @@
+//go:build e2e || race
+
+package models
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/tests/internal/site"
+	"strongroom.internal/tests/long"
+	"strongroom.internal/tests/rig"
+)
+
+// response is what the pages or the manual tell somebody to do after a break-in.
+type response struct {
+	name string
+	// contain must end all that the intruder has, other than second factors. cleanUp must end those.
+	contain []func(*breakIn)
+	cleanUp func(*breakIn)
+}
+
+var responses = []response{
+	{"the owner is warned", steps(denyPrompt, changePasswordInPortal), removeUnknownFactors},
+	{"the owner is warned, and uses the directory", steps(denyPrompt, changePasswordInDirectory), removeUnknownFactors},
+	{"the owner has no warning", steps(changePasswordInPortal, signOutEverywhere), removeUnknownFactors},
+	{"the owner reports the phone", steps(reportPhoneLost), removeUnknownFactors},
+	{"the owner reports it without a code", steps(reportPhoneLostInTrustedBrowser), removeUnknownFactors},
+	{"the desk suspends", steps(suspendAtDesk, changePasswordInDirectory, liftSuspension), resetAllFactors},
+	{"the desk reports the phone", steps(reportTheftAtDesk), resetAllFactors},
+	{"IT disables", steps(disableAndChangePassword, lookUpAtDesk, enableUser), resetAllFactors},
+}
+
+func steps(all ...func(*breakIn)) []func(*breakIn) { return all }
+
+// An intruder gets in once, with the password and one code, and keeps all that they can. They even learn each new
+// password, so nothing is refused for that alone. The seed decides in which order they collect, and what they try
+// while the response is under way.
+func TestIntruderKeepsNothingAfterTheResponse(t *testing.T) {
+	for _, seed := range site.ListSeeds(t, long.Times(1, 8)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			s := site.Start(t, site.Config{
+				Company: true, Policy: site.AllowRecovery, PortalKeys: site.AllowsNewPasswords,
+				PortalTables: site.OrdinaryClientTables,
+			})
+			desk, random := s.StartDesk(deskSettings(s)), rand.New(rand.NewPCG(seed, 0))
+			desk.EnrolStaff("bob")
+
+			for i, r := range responses {
+				t.Log(r.name)
+				b := &breakIn{Site: s, desk: desk, random: random, number: i, password: rig.Password}
+				b.hireOwner()
+				b.collectLoot()
+				b.respond(r)
+			}
+			s.CheckTokensHaveProofs()
+		})
+	}
+}
+
+func deskSettings(s *site.Site) string {
+	return fmt.Sprintf("staff_group = %q\n%s", s.Directory.AddGroup("Desk", "bob"), s.LDAPTable())
+}
+
+// breakIn is one account, with what its owner and an intruder have.
+type breakIn struct {
+	*site.Site
+	desk   *site.Desk
+	random *rand.Rand
+	number int
+
+	login, password string
+	app             *site.App
+	phone           *site.TrustedDevice
+	laptop          *site.Browser // trusted
+	ownCredentials  []wire.Credential
+
+	loot []loot
+}
+
+func (b *breakIn) hireOwner() {
+	b.login = fmt.Sprint("owner", b.number)
+	b.Directory.Add(b.login)
+	b.app, _ = b.EnrolApp(b.InviteWithID(b.login))
+	b.phone = b.AddDevice(b.login, b.StepUp(b.login, b.app.NextCode()))
+
+	b.laptop = b.NewBrowser()
+	b.laptop.TicksTrust = true
+	b.enterPassword(b.laptop).EnterCode(b.app.NextCode()).Submit("/sign-out", nil)
+	b.ownCredentials = b.ReadAccount(b.login).Credentials
+}
+
+func (b *breakIn) enterPassword(browser *site.Browser) *site.Page {
+	b.T.Helper()
+	return browser.Get("/").Submit("/", site.Fields{"user": b.login, "password": b.password})
+}
+
+func (b *breakIn) signInAsOwner() *site.Browser {
+	b.T.Helper()
+	return b.enterPassword(b.NewBrowser()).EnterCode(b.app.NextCode()).RequireName("account").Browser
+}
+
+func (b *breakIn) respond(r response) {
+	for _, step := range r.contain {
+		step(b)
+		if tried := b.loot[b.random.IntN(len(b.loot))]; !tried.isFactor && !tried.worksOnce {
+			tried.works()
+		}
+	}
+	b.enterPassword(b.NewBrowser()).CancelSignIn() // a connector has to see a change in the directory
+	b.expectUseless(r, func(l loot) bool { return !l.isFactor })
+
+	r.cleanUp(b)
+	b.expectUseless(r, func(loot) bool { return true })
+
+	added := b.signInAsOwner().ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"})
+	if !b.JoinWiFi(b.login, added.ReadAppPassword()).IsAccept() {
+		b.T.Errorf("%s: the owner's new app password is refused", r.name)
+	}
+}
+
+func (b *breakIn) expectUseless(r response, isChosen func(loot) bool) {
+	for _, l := range slices.Backward(b.loot) { // the recovery comes first, because any sign-in would cancel it
+		if isChosen(l) && l.works() {
+			b.T.Errorf("%s: the intruder's %s still works", r.name, l.name)
+		}
+	}
+	if b.ReadAccount(b.login).Locked {
+		b.T.Fatalf("%s: the account is locked, so its refusals prove nothing", r.name)
+	}
+}
+
+func denyPrompt(b *breakIn) {
+	b.enterPassword(b.NewBrowser())
+	b.phone.DenyWithReason(b.FindNewestSignIn(b.login, time.Time{}), "not_me")
+}
+
+func changePasswordInPortal(b *breakIn) {
+	entered := site.Fields{"password": b.password, "new": site.ChosenPassword, "again": site.ChosenPassword}
+	b.signInAsOwner().Get("/new-password").Submit("/new-password", entered).RequireText("Your password is changed")
+	b.password = site.ChosenPassword
+}
+
+func changePasswordInDirectory(b *breakIn) {
+	b.password = site.ChosenPassword
+	b.ChangeDirectoryPassword(b.login, b.password)
+}
+
+func signOutEverywhere(b *breakIn) {
+	b.signInAsOwner().Get("/").Submit("/end-session", site.Fields{"session": wire.AllSessions})
+}
+
+func reportPhoneLost(b *breakIn) {
+	b.signInAsOwner().ChangeAccount(site.Fields{"do": "lost", "id": b.phone.ID}).RequireName("account")
+	b.keepStolenPhone()
+}
+
+func reportPhoneLostInTrustedBrowser(b *breakIn) {
+	b.enterPassword(b.laptop)
+	b.laptop.ChangeAccount(site.Fields{"do": "lost", "id": b.phone.ID}).RequireText("It is suspended")
+	b.keepStolenPhone()
+}
+
+func (b *breakIn) actAtDesk(act string, entered site.Fields) {
+	staff := b.desk.SignIn("bob")
+	form, _ := staff.Get("/acts/"+act+"?account="+b.login).FindForm("/acts/"+act, nil)
+	staff.Post("/acts/"+act, form.FillIn(entered)).RequireName("person")
+}
+
+func suspendAtDesk(b *breakIn) { b.actAtDesk("suspend-account", nil) }
+
+func reportTheftAtDesk(b *breakIn) {
+	b.actAtDesk("stolen-phone", site.Fields{"credential": b.phone.ID})
+	b.keepStolenPhone()
+}
+
+// disableAndChangePassword does both before any connector has looked.
+func disableAndChangePassword(b *breakIn) {
+	b.Directory.Disable(b.login)
+	changePasswordInDirectory(b)
+	b.Directory.Disable(b.login) // slapd lifts its lock with a new password
+}
+
+func lookUpAtDesk(b *breakIn)   { b.desk.SignIn("bob").Get("/person?account=" + b.login) }
+func liftSuspension(b *breakIn) { b.ResumeAccount(b.login) }
+func enableUser(b *breakIn)     { b.Directory.Enable(b.login) }
+
+func removeUnknownFactors(b *breakIn) {
+	owner := b.signInAsOwner()
+	for _, k := range b.ReadAccount(b.login).Credentials {
+		if !slices.ContainsFunc(b.ownCredentials, func(own wire.Credential) bool { return own.ID == k.ID }) {
+			owner.ChangeAccount(site.Fields{"do": "remove", "id": k.ID}).RequireText("It is removed")
+		}
+	}
+	owner.ChangeAccount(site.Fields{"do": "add-backup-codes"})
+}
+
+func resetAllFactors(b *breakIn) { b.app, _ = b.EnrolApp(b.ResetAccount(b.login)) }
