@@ -47,7 +47,7 @@ function stem(word) {
 const synonyms = [
   ["user", "person", "people", "employee"],
   ["factor", "mfa", "2fa"],
-  ["directory", "ldap"],
+  ["directory", "ldap", "ad"],
   ["synchronise", "synchronisation", "synchronize", "synchronization", "sync"],
   ["onboarding", "newcomer", "joiner"],
   ["offboarding", "leaver", "deprovision"],
