@@ -164,13 +164,14 @@ func (l *life) holdCeremonyWith(s *keptSafe) {
 	}
 }
 
-// retire sometimes forgets the backup.
+// retire sometimes forgets the backup and its drill, without which the safe destroys no key.
 func (l *life) retire() {
 	for _, version := range l.readStatus().WrappingKey.Old {
 		l.approveUnlessRefused(l.alice.run("", "key", "retire", fmt.Sprint(version), "--yes"))
 	}
 	if l.random.IntN(2) == 0 {
 		l.makeBackup()
+		l.drill()
 	}
 	l.holdCeremonyWith(l.bestSafe())
 }

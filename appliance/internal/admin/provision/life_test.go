@@ -23,6 +23,8 @@ import (
 //   - After the verdict "proved", the present operators restore, unless something was lost since.
 //   - Each other restore works, or is refused before a node has a key.
 //   - An operator who has left has no power, also after editing the safe's file.
+//
+// TestClusterSurvivesItsLifeInProduction draws the events that need three nodes or a calendar.
 func TestClusterSurvivesItsLife(t *testing.T) {
 	for seed := range long.Times(3, 100) {
 		h := []hardware{softwareSafe, tokens, tpmSafe}[seed%3]

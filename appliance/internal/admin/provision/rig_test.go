@@ -67,7 +67,7 @@ func start(t *testing.T, home, stdin string, env []string, program string, args 
 		close(p.ended)
 	}()
 	t.Cleanup(func() {
-		if p.stop(syscall.SIGKILL); t.Failed() {
+		if p.stop(syscall.SIGKILL); t.Failed() && p.said() != "" {
 			said := p.said()
 			t.Logf("%.60s in %s said:\n%s", strings.Join(args, " "), filepath.Base(home), said[max(0, len(said)-1200):])
 		}
