@@ -106,8 +106,15 @@ const maxExchangeBytes = 16 << 10
 
 // Exchange sets the message that this node sends to all other members with its answers to their pings. It returns the last
 // message of each of them.
+//
+// A node exchanges nothing until it takes part in Raft. Otherwise, one that stays out because the other disks were
+// rolled back would prove a fork of the log to those nodes, and no node would serve.
 func (r *Raft) Exchange(own []byte) map[string][]byte {
 	all := map[string][]byte{}
+	if !r.participates.Load() {
+		return all
+	}
+
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
 	r.watch.ownMessage = own

@@ -203,6 +203,15 @@ func testTwoDisksRolledBack(t *testing.T, laterWrites int, losesPower bool) {
 	isKeptOut := func() bool { return slices.Equal(c.engine(2).Status().RolledBack, []string{"n0", "n1"}) }
 	eventually(t, "the third node names the others", isKeptOut)
 
+	exchange := func(i int) map[string][]byte { return c.engine(i).Exchange([]byte("checkpoint")) }
+	for i := range 3 {
+		exchange(i)
+	}
+	time.Sleep(5 * time.Second) // in the bubble
+	if first, third := exchange(0), exchange(2); first["n1"] == nil || first["n2"] != nil || len(third) > 0 {
+		t.Errorf("only the two nodes that serve may exchange checkpoints, but n0 has %q, and n2 has %q", first, third)
+	}
+
 	c.close(0)
 	time.Sleep(5 * time.Second) // in the bubble
 	if !isKeptOut() {
