@@ -9,23 +9,23 @@ import (
 )
 
 // BeginSignIn begins a sign-in. You have checked the password. You get the notice sign_in.begun with the ids of the
-// trusted devices: push it to them. They ask their owner. If the device or browser is trusted already, add its proof:
-// `signed`, or `browser` with `browser_token`. If the proof is right, the state is trusted: let the person in, unless
-// renamed is set. If the proof is wrong, the sign-in waits for a code. Nodes don't remember challenges, so the same
-// signature is right again. Take the challenge from your own session, never from the device, and use it once. With
-// passkey, the answer has the options for the browser. Compute their challenge yourself before you pass them on. An
-// account has at most eight open sign-ins, and two for a password reset. One more ends the oldest of the purpose that
-// has the most. Below feature level 5 the answer can be the problem limit instead. Then cancel one, or wait until one
-// expires, and ask again with a new Idempotency-Key. From feature level 5 on, devices are told of at most five sign-ins
-// in ten minutes that nobody allows, denies or finishes. Two of them can be password resets. Cancelling a sign-in
-// doesn't answer it. The account lists further sign-ins, and a device can allow them.
+// trusted devices: push it to them. They prompt their owner. If the device or browser is trusted already, add its
+// proof: `signed`, or `browser` with `browser_token`. If the proof is right, the state is trusted: let the user in,
+// unless renamed is set. If the proof is wrong, the sign-in waits for a code. Nodes don't remember challenges, so the
+// same signature is right again. Take the challenge from your own session, never from the device, and use it once. With
+// passkey, the response contains the options for the browser. Compute their challenge yourself before you pass them on.
+// An account has at most eight open sign-ins, and two for a password reset. One more cancels the oldest of the purpose
+// that has the most. Below feature level 5 the response can be the problem limit instead. Then cancel one, or wait
+// until one expires, and ask again with a new Idempotency-Key. From feature level 5 on, devices are notified of at most
+// five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can be password resets. Cancelling a
+// sign-in doesn't answer it. The account lists further sign-ins, and a device can allow them.
 func (c *Client) BeginSignIn(ctx context.Context, account string, r wire.NewSignIn) (*wire.SignIn, error) {
 	return ask[wire.SignIn](ctx, c, "POST", "/v1/accounts/{account}/sign-ins", r, account)
 }
 
-// GetSignIn reads a sign-in, or waits for a decision. With wait, the answer comes when the owner has decided, or after
-// that many seconds. After allowed, the person still has to type the code. If the state becomes finished while you
-// wait, another request has finished the sign-in: don't let in the person who waits.
+// GetSignIn reads a sign-in, or waits for a decision. With wait, the response comes when the owner has decided, or
+// after that many seconds. After allowed, the user still has to type the code. If the state becomes finished while you
+// wait, another request has finished the sign-in: don't let in the user who waits.
 func (c *Client) GetSignIn(ctx context.Context, account, id string, r wire.SignInQuery) (*wire.SignIn, error) {
 	return ask[wire.SignIn](ctx, c, "GET", "/v1/accounts/{account}/sign-ins/{id}", r, account, id)
 }
@@ -35,45 +35,46 @@ func (c *Client) CancelSignIn(ctx context.Context, account, id string) error {
 	return c.do(ctx, "DELETE", "/v1/accounts/{account}/sign-ins/{id}", nil, nil, account, id)
 }
 
-// DecideSignIn carries a device's decision. A trusted device signs allow or deny. After allow, the answer has the code
-// for that device, sealed to its key. After deny, no code can finish the sign-in. If three sign-ins are denied within
-// an hour, devices are not told of others until the hour is over. A denial with the reason mistake doesn't count.
+// DecideSignIn forwards a device's decision. A trusted device signs allow or deny. After allow, the response contains
+// the code for that device, sealed to its key. After deny, no code can finish the sign-in. If three sign-ins are denied
+// within an hour, devices are not notified of others until the hour is over. A denial with the reason mistake doesn't
+// count.
 func (c *Client) DecideSignIn(ctx context.Context, account, id string, r wire.Decision) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/sign-ins/{id}/decisions", r, account, id)
 }
 
-// ReportRefusal logs a refusal of your own. Call it when you turn somebody away without asking for a second factor, so
-// that auditors see it. It charges nothing and tells no device. Don't report what the cluster has refused: that is
-// logged already. It needs feature level 7.
+// ReportRefusal logs a sign-in that you denied. Call it when you deny a user access without asking for a second factor,
+// so that auditors see it. It doesn't count towards the lockout, and notifies no device. Don't report what the cluster
+// has rejected: that is logged already. It needs feature level 7.
 func (c *Client) ReportRefusal(ctx context.Context, account string, r wire.Refusal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/refusals", r, account)
 }
 
-// Verify asks whether a person is the owner of the account. Send exactly one proof. Let the person in only if the
-// outcome is accepted, without renamed. If you have begun a sign-in, the answer must also have proof: otherwise sign_in
-// was missing, and the owner's Don't Allow hasn't counted. A wrong code is charged to the account: after 33 wrong codes
-// of six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A
-// name without an account is answered like one with an account, and no proof is right for it. The same wrong code is
-// charged once until the next right one. Passkeys, app passwords, backup codes and trusted browsers can't be guessed:
-// wrong ones are free, and right ones work on a locked account. If a tenant has many wrong codes, somebody may be
-// guessing at many accounts. Then wrong codes are answered 2 seconds later, and so is the first right one after a wrong
-// one. A code works once in the whole cluster. These proofs can be sent again: an app password, a recovery key, and a
-// signature over the same challenge. So draw a new challenge for each request, and accept no signature over another
-// one. For some minutes after a restore, codes of apps and devices get the outcome too_soon, right or wrong. That isn't
-// charged. If you began a sign-in, always send its id in `sign_in`. Without it, the code is checked on its own, and a
-// denial by the owner doesn't count. Two proofs have the outcome done instead of accepted, because nobody has checked a
-// password. For password_and_code, check the password yourself: it has password_length bytes. A sign-in with the
-// purpose password_reset gives a grant. If a passkey finished that sign-in, entry names the log entry of the signature
-// and not that of the grant, so that its receipt has the challenge. A ticket says nothing about the person, and is
-// never accepted: it lets several front-ends use a value of their own only once.
+// Verify verifies a code, a passkey or another proof. Send exactly one proof. Let the user in only if the outcome is
+// accepted, without renamed. If you have begun a sign-in, the response must also have proof: otherwise sign_in was
+// missing, and the owner's Don't Allow hasn't counted. A wrong code counts towards the lockout: after 33 wrong codes of
+// six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A name
+// without an account is answered like one with an account, and no proof is right for it. The same wrong code counts
+// once until the next correct one. Passkeys, app passwords, backup codes and trusted browsers can't be guessed: wrong
+// ones don't count, and correct ones work on a locked account. If a tenant has many wrong codes, an attacker may be
+// guessing at many accounts. Then wrong codes are answered 2 seconds later, and so is the first correct one after a
+// wrong one. A code works once in the whole cluster. These proofs can be sent again: an app password, a recovery key,
+// and a signature over the same challenge. So generate a new challenge for each request, and accept no signature over
+// another one. For some minutes after a restore, codes of apps and devices get the outcome too_soon, right or wrong.
+// That doesn't count as a failure. If you began a sign-in, always send its id in `sign_in`. Without it, the code is
+// checked on its own, and a denial by the owner doesn't count. Two proofs have the outcome done instead of accepted,
+// because nobody has checked a password. For password_and_code, check the password yourself: it has password_length
+// bytes. A sign-in with the purpose password_reset gives a grant. If a passkey finished that sign-in, entry names the
+// log entry of the signature and not that of the grant, so that its receipt has the challenge. A ticket says nothing
+// about the user, and is never accepted: it lets several front-ends use a value of their own only once.
 func (c *Client) Verify(ctx context.Context, account string, r wire.Verification) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/verifications", r, account)
 }
 
-// GetReceipt proves that an entry is in the log. For entries about the account. Anybody can check the answer offline:
+// GetReceipt proves that an entry is in the log. For entries about the account. Anyone can check the response offline:
 // it is a C2SP tlog-proof with the entry, its inclusion proof and a checkpoint. If the policy tell_spent is off, failed
-// attempts have no receipt. With policy in the place of the entry, the answer is a C2SP tlog-policy with the keys that
-// sign receipts. One node could lie about them, so ask all nodes and believe their majority.
+// attempts have no receipt. With policy instead of the entry, the response is a C2SP tlog-policy with the keys that
+// sign receipts. One node could lie about them, so ask all nodes and trust the majority.
 func (c *Client) GetReceipt(ctx context.Context, account, entry string) ([]byte, error) {
 	return askText(ctx, c, "GET", "/v1/accounts/{account}/receipts/{entry}", nil, account, entry)
 }
@@ -86,9 +87,9 @@ func (c *Client) IssueToken(ctx context.Context, account string, r wire.TokenReq
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/tokens", r, account)
 }
 
-// EndSession ends a session, or all. It needs no proof, and counts on every node with the next request. The id all also
-// cancels open sign-ins and ends all earlier proofs. From feature level 7 on, it ends the trust in all browsers too.
-// Applications without back-channel logout keep their own sessions. It needs feature level 6.
+// EndSession revokes one or all sessions. It needs no proof, and takes effect on every node with the next request. The
+// id all also cancels open sign-ins and revokes all earlier proofs. From feature level 7 on, it revokes all trusted
+// browsers too. Applications without back-channel logout keep their own sessions. It needs feature level 6.
 func (c *Client) EndSession(ctx context.Context, account, id string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/sessions/{id}", nil, account, id)
 }
@@ -122,45 +123,46 @@ func (c *Client) ReplaceSession(
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/sessions/{id}/successor", r, account, id)
 }
 
-// PutAccount creates an account, or changes its class or its person. Repeat it as often as you like: an account that
-// exists stays as it is.
+// PutAccount creates an account, or changes its class or its directory user. The request is idempotent: an existing
+// account is kept.
 func (c *Client) PutAccount(ctx context.Context, account string, r wire.NewAccount) (*wire.Account, error) {
 	return ask[wire.Account](ctx, c, "PUT", "/v1/accounts/{account}", r, account)
 }
 
-// GetAccount reads an account. The answer has all credentials, the open sign-ins and a running recovery. The help desk
-// and officers see only the ends of serial numbers, and they alone see the last attempts.
+// GetAccount reads an account. The response contains all credentials, the open sign-ins and a pending recovery. The
+// help desk and officers see only the last characters of serial numbers, and they alone see the last attempts.
 func (c *Client) GetAccount(ctx context.Context, account string) (*wire.Account, error) {
 	return ask[wire.Account](ctx, c, "GET", "/v1/accounts/{account}", nil, account)
 }
 
 // GetHistory lists an account's recent sign-ins. Show them to the owner, who can tell whether someone else has got in.
-// The help desk sees the same sign-ins. An enroller learns no more about a refused proof than the answer to the
-// verification has told.
+// The help desk sees the same sign-ins. An enroller learns no more about a rejected proof than the response to the
+// verification revealed.
 func (c *Client) GetHistory(ctx context.Context, account string) (*wire.History, error) {
 	return ask[wire.History](ctx, c, "GET", "/v1/accounts/{account}/history", nil, account)
 }
 
-// DeleteAccount deletes an account. The log keeps its entries, and nobody can link them to the person any more. An
+// DeleteAccount deletes an account. The log keeps its entries, and nobody can link them to the user any more. An
 // account that has a credential, a confirmed phone or two-step verification is deleted at once only if its owner
 // agrees: finish a sign-in with the purpose change, and name it in Step-Up. Otherwise the outcome is too_soon, and
-// every device and phone is told. The account goes on working. Delete it again at the time in retry_at, within 14 days.
-// The owner stops the deletion with a sign-in, with a trusted device that allows or denies any sign-in, or with a veto.
-// A managed account is suspended at once instead, and is erased at the time in retry_at with no second call. Its owner
-// can't stop that. An enroller can, by lifting the suspension. Only the outcome done says that the account is gone. Its
-// Idempotency-Keys go with it, so a repeated request gets not-found.
+// every device and phone is notified. The account keeps working. Delete it again at the time in retry_at, within 14
+// days. The owner stops the deletion with a sign-in, with a trusted device that allows or denies any sign-in, or with a
+// veto. A managed account is suspended at once instead, and is erased at the time in retry_at with no second call. Its
+// owner can't stop that. An enroller can, by lifting the suspension. Only the outcome done means that the account is
+// gone. Its Idempotency-Keys are deleted with it, so a repeated request gets not-found.
 func (c *Client) DeleteAccount(ctx context.Context, account string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}", nil, account)
 }
 
-// PutSuspension suspends an account or a credential, or lifts that. For a stolen phone, or a person who leaves. It
-// needs no second factor, and counts on every node with the next request. A suspended credential proves nothing, and
-// stops no deletion or recovery. A suspended account accepts no proof of any kind. Verifications say wrong and are
-// charged; only the log says suspended. Every device and phone is told. What is suspended still counts as a factor, so
-// nothing can be added in its place without a proof. A veto goes on working. Only an enroller can lift a suspension
-// here; officers do it with a proposal. The suspensions of an account and of its credentials are independent. From
-// feature level 5 on, the proofs from before a suspension stay ended when it is lifted: see Proof. The suspension of an
-// account also cancels its open sign-ins and, from level 8 on, a pending recovery.
+// PutSuspension suspends an account or a credential, or lifts a suspension. For a stolen phone, or a user who leaves.
+// It needs no second factor, and takes effect on every node with the next request. A suspended credential can't
+// authenticate, or stop a deletion or recovery. A suspended account accepts no proof of any kind. Verifications return
+// wrong and count towards the lockout; only the log says suspended. Every device and phone is notified. A suspended
+// credential still counts as a factor, so nothing can be added in its place without a proof. A veto keeps working. Only
+// an enroller can lift a suspension here; officers do it with a proposal. The suspensions of an account and of its
+// credentials are independent. From feature level 5 on, the proofs from before a suspension stay revoked when it is
+// lifted: see Proof. The suspension of an account also cancels its open sign-ins and, from level 8 on, a pending
+// recovery.
 func (c *Client) PutSuspension(ctx context.Context, account string, r wire.AccountSuspension) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/suspension", r, account)
 }
@@ -172,20 +174,20 @@ func (c *Client) Veto(ctx context.Context, account string, r wire.Veto) (*wire.A
 }
 
 // PutProtection turns protection on or off. To turn on two_factor, first confirm a phone. You can do both in one step:
-// see the confirmation of a credential. The answer has a link_token for your message to the person. For 14 days it
+// see the confirmation of a credential. The response contains a link_token for your message to the user. For 14 days it
 // turns protection off again. To turn on two_step, send its new phone. It is on when four digits have confirmed the
 // phone. To turn it off, or to move to two_factor, verify a code or the recovery key of two-step verification first.
-// That counts for ten minutes. With keys_only, the account takes nothing but passkeys. It needs two usable ones. To
-// turn it on or off, a passkey has to sign that change: see passkey in a new sign-in.
+// That counts for ten minutes. With keys_only, the account accepts only passkeys. It needs two usable ones. To turn it
+// on or off, a passkey has to sign that change: see passkey in a new sign-in.
 func (c *Client) PutProtection(ctx context.Context, account string, r wire.ProtectionChange) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/protection", r, account)
 }
 
-// ChangePassword tells that the password was changed. App passwords and open sign-ins end, and from feature level 6 on,
+// ChangePassword reports a password change. App passwords and open sign-ins are revoked, and from feature level 6 on,
 // all proofs but that of Step-Up. If password_watch says that the account is at risk, trusted browsers and a pending
 // recovery end too. With security, browsers and devices are removed too, and authenticators, passkeys and backup codes
 // are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys
-// of a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension of what is
+// of a keys-only account. Confirmed phones stay. Have the user check the list, and lift the suspension of what is
 // theirs. To reset a forgotten password, send the grant right before you set the new password.
 func (c *Client) ChangePassword(ctx context.Context, account string, r wire.PasswordChange) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/password-changes", r, account)
@@ -200,35 +202,35 @@ func (c *Client) ReportDirectory(ctx context.Context, account string, r wire.Dir
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/directory-reports", r, account)
 }
 
-// GetEligibility asks whether protection is possible. Ask about a device, an account, or both. With a person's id, the
-// answer names that person's account.
+// GetEligibility checks whether protection is possible. Ask about a device, an account, or both. With a directory id,
+// the response names that user's account.
 func (c *Client) GetEligibility(ctx context.Context, r wire.EligibilityQuery) (*wire.Eligibility, error) {
 	return ask[wire.Eligibility](ctx, c, "GET", "/v1/eligibility", r)
 }
 
-// ListAccounts lists the accounts of a tenant. A page looks at 2,000 accounts at most, so with a filter it can be empty
-// and still have a next. With activity_from and activity_to, the answer also counts the failures, locks and resets of
+// ListAccounts lists the accounts of a tenant. A page scans 2,000 accounts at most, so with a filter it can be empty
+// and still have a next. With activity_from and activity_to, the response also counts the failures, locks and resets of
 // up to a day. It shows no entry of the log.
 func (c *Client) ListAccounts(ctx context.Context, r wire.AccountQuery) (*wire.Accounts, error) {
 	return ask[wire.Accounts](ctx, c, "GET", "/v1/accounts", r)
 }
 
 // Invite invites the owner of an account to add a first credential. Only for an account that has never had a factor.
-// Send the token to the person in a link, and name it when you add their device, authenticator or passkey. It works
-// until that credential is a factor, and signs nobody in. A new invitation ends the one before. The answer to a
-// repeated request lacks the token: invite again.
+// Send the token to the user in a link, and name it when you add their device, authenticator or passkey. It works until
+// that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one. The response to
+// a repeated request omits the token: invite again.
 func (c *Client) Invite(ctx context.Context, account string, r wire.NewInvitation) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/invitations", r, account)
 }
 
-// ResetAccounts proposes an act of officers, such as the reset of managed accounts. Officers decide the proposal. A
-// reset is for managed accounts. It ends the credentials, all trusted browsers, earlier proofs, open sign-ins, a
-// recovery and the lock, and makes an invitation for 7 days. The webhook and all devices and phones, also those that
-// the reset ends, are told, with the token of a veto. In its place, officers can unlock an account, lift a suspension,
-// invite its owner to add a credential, give them a temporary pass, or give accounts their people's ids. An invitation
-// and a pass have the wait and the veto of a reset. No officer approves for their own account. From feature level 5 on,
-// the help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link in
-// a tenant that isn't managed.
+// ResetAccounts proposes an operation for officers to approve, such as resetting managed accounts. Officers decide the
+// proposal. A reset is for managed accounts. It clears the credentials, all trusted browsers, earlier proofs, open
+// sign-ins, a recovery and the lock, and issues an invitation for 7 days. The webhook and all devices and phones,
+// including those that it revokes, are notified, with a veto token. Alternatively, officers can unlock an account, lift
+// a suspension, invite its owner to add a credential, give them a temporary pass, or give accounts their directory ids.
+// An invitation and a pass have the waiting period and the veto of a reset. No officer approves for their own account.
+// From feature level 5 on, the help desk may ask too. It has no vote. Operators may ask only if they are the tenant's
+// officers, or with link in a tenant that isn't managed.
 func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/resets", r)
 }
@@ -236,34 +238,34 @@ func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Propos
 // AddCredential adds a credential. An account that has a credential, a confirmed phone or protection needs a fresh
 // second factor for it: name the sign-in in Step-Up. An app password needs it only if protection is on. A phone that
 // was just confirmed is enough for the first device. To trust a browser, name the browser sign-in that a code has just
-// finished. A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The answer to a
-// repeated request lacks what is shown only once: remove this credential, and add it again. A seed that is shown is no
-// factor until its first right code: verify one at once. Until then it is unused, and can be removed without a wait. On
-// an account without a factor, it ends when another device or authenticator is added, or a phone is confirmed. From
-// feature level 7 on, a new QR code ends the unused ones of any account. Under the policy open_enrolment, they stay.
-// Backup codes always need a fresh second factor. A new set ends the old one. For a passkey, begin a sign-in with the
-// purpose change and with passkey, and give its options to the browser. An account can have ten. A keys-only account
-// takes no other kind, and one of its passkeys has to sign for the new one.
+// finished. A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The response to a
+// repeated request omits what is shown only once: remove this credential, and add it again. A seed that is shown isn't
+// a factor until its first correct code: verify one at once. Until then it is unused, and can be removed without a
+// wait. On an account without a factor, it is revoked when another device or authenticator is added, or a phone is
+// confirmed. From feature level 7 on, a new QR code revokes the unused ones of any account. Under the policy
+// open_enrolment, they stay. Backup codes always need a fresh second factor. A new set revokes the old one. For a
+// passkey, begin a sign-in with the purpose change and with passkey, and give its options to the browser. An account
+// can have ten. A keys-only account accepts no other kind, and one of its passkeys has to sign for the new one.
 func (c *Client) AddCredential(ctx context.Context, account string, r wire.NewCredential) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/credentials", r, account)
 }
 
 // ChangeCredential changes a credential. Send one change. A device that now meets the minimum version of the policy
-// gets its seed in the answer.
+// gets its seed in the response.
 func (c *Client) ChangeCredential(
 	ctx context.Context, account, id string, r wire.CredentialChange,
 ) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PATCH", "/v1/accounts/{account}/credentials/{id}", r, account, id)
 }
 
-// RemoveCredential removes a credential. When the outcome is done, its trust has ended on every node. From feature
-// level 7 on, the browsers that were trusted with it end too. A Step-Up with the purpose change goes on counting after
-// it has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection is on or it
-// is the last factor. Below that level it always stays. If nothing else can prove who owns the account, its owner has
-// to agree, or it takes a wait, as for the deletion of the account. A device that is signed_out, or reported lost, is
-// never trusted any longer. But then nothing can be added before the time in removable_at of the account, except with a
-// fresh second factor. On a keys-only account, a passkey has to sign the removal or the loss of a passkey. Without one,
-// suspend it.
+// RemoveCredential removes a credential. When the outcome is done, it is revoked on every node. From feature level 7
+// on, the browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains valid after it
+// has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection is on or it is
+// the last factor. Below that level it always stays. If nothing else can prove who owns the account, its owner has to
+// agree, or a waiting period applies, as for the deletion of the account. A device that is signed_out, or reported
+// lost, is never trusted any longer. But then nothing can be added before the time in removable_at of the account,
+// except with a fresh second factor. On a keys-only account, a passkey has to sign the removal or the loss of a
+// passkey. Without one, suspend it.
 func (c *Client) RemoveCredential(ctx context.Context, account, id string, r wire.Removal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/credentials/{id}", r, account, id)
 }
@@ -273,8 +275,8 @@ func (c *Client) RemoveCredentials(ctx context.Context, account string, r wire.R
 	return c.do(ctx, "DELETE", "/v1/accounts/{account}/credentials", r, nil, account)
 }
 
-// ConfirmCredential confirms a phone, or sets the clock of an authenticator. Wrong codes are charged to the account.
-// Nobody is signed in by this: the outcome is done. Four digits confirm the phone of two-step verification, and turn
+// ConfirmCredential confirms a phone, or resynchronises an authenticator. Wrong codes count towards the account's
+// lockout. This isn't a sign-in: the outcome is done. Four digits confirm the phone of two-step verification, and turn
 // that on.
 func (c *Client) ConfirmCredential(ctx context.Context, account, id string, r wire.Confirmation) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/credentials/{id}/confirmations", r, account, id)
@@ -288,8 +290,8 @@ func (c *Client) SendCode(ctx context.Context, account string, r wire.CodeReques
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/codes", r, account)
 }
 
-// StartRecovery starts a recovery. Every device and phone of the account is told. The recovery then waits for days. The
-// outcome is done, running (one is under way, and was not changed) or too_soon.
+// StartRecovery starts a recovery. Every device and phone of the account is notified. The recovery then waits for days.
+// The outcome is done, running (one is under way, and was not changed) or too_soon.
 func (c *Client) StartRecovery(ctx context.Context, account string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/recoveries", nil, account)
 }
@@ -299,20 +301,20 @@ func (c *Client) GetRecovery(ctx context.Context, account, id string) (*wire.Rec
 	return ask[wire.Recovery](ctx, c, "GET", "/v1/accounts/{account}/recoveries/{id}", nil, account, id)
 }
 
-// WithdrawRecovery withdraws a recovery. For the person who started it.
+// WithdrawRecovery withdraws a recovery. For the user who started it.
 func (c *Client) WithdrawRecovery(ctx context.Context, account, id string) error {
 	return c.do(ctx, "DELETE", "/v1/accounts/{account}/recoveries/{id}", nil, nil, account, id)
 }
 
 // DecideRecovery gives evidence for a recovery, or cancels it. Confirm is evidence: it shortens the wait, but never
-// below the floor. Cancel is the veto of the owner: by a device, or by a code that was sent to a phone. Any accepted
+// below the minimum. Cancel is the veto of the owner: by a device, or by a code that was sent to a phone. Any accepted
 // verification cancels the recovery too.
 func (c *Client) DecideRecovery(ctx context.Context, account, id string, r wire.Decision) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/recoveries/{id}/decisions", r, account, id)
 }
 
-// ClaimRecovery asks for the grant of a recovery. Every device and phone is told. The outcome is done, with a grant, or
-// too_soon, evidence_needed or ended. Only the newest grant counts.
+// ClaimRecovery requests the grant of a recovery. Every device and phone is notified. The outcome is done, with a
+// grant, or too_soon, evidence_needed or ended. Only the newest grant counts.
 func (c *Client) ClaimRecovery(ctx context.Context, account, id string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/recoveries/{id}/claims", nil, account, id)
 }
@@ -327,8 +329,8 @@ func (c *Client) GetTenants(ctx context.Context) (*wire.Tenants, error) {
 	return ask[wire.Tenants](ctx, c, "GET", "/v1/tenants", nil)
 }
 
-// GetTenant reads a tenant. Its policy, its webhooks, and how their delivery stands. A tenant without a policy has the
-// default one, which closes every door.
+// GetTenant reads a tenant. Its policy, its webhooks, and their delivery status. A tenant without a policy has the
+// default one, which enables no optional permission.
 func (c *Client) GetTenant(ctx context.Context, tenant string) (*wire.Tenant, error) {
 	return ask[wire.Tenant](ctx, c, "GET", "/v1/tenants/{tenant}", nil, tenant)
 }
@@ -339,13 +341,13 @@ func (c *Client) PutPolicy(ctx context.Context, tenant string, r wire.Policy) (*
 }
 
 // PutWebhook posts notices to a URL. Notices that are written from now on are posted as Standard Webhooks specifies it:
-// at least once, and in order for each account. The hardware signs them. Answer within 15 seconds. Retry-After in an
-// answer with 429 or 5xx pauses the whole webhook, for 2 minutes at most.
+// at least once, and in order for each account. The hardware signs them. Answer within 15 seconds. Retry-After in a
+// response with 429 or 5xx pauses the whole webhook, for 2 minutes at most.
 func (c *Client) PutWebhook(ctx context.Context, tenant, destination string, r wire.Webhook) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/tenants/{tenant}/webhooks/{destination}", r, tenant, destination)
 }
 
-// DeleteWebhook stops posting notices. Notices that wait are dropped.
+// DeleteWebhook stops posting notices. Queued notices are dropped.
 func (c *Client) DeleteWebhook(ctx context.Context, tenant, destination string) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/tenants/{tenant}/webhooks/{destination}", nil, tenant, destination)
 }
@@ -358,23 +360,23 @@ func (c *Client) GetLog(ctx context.Context) (*wire.Log, error) {
 // GetLogEntries reads entries, or searches them. An entry is found if it has each value that you give. A page can be
 // empty and still have a cursor. A search proves nothing: ask for the proofs of what it finds. An unknown operation or
 // outcome is invalid. To export the log, send from as an index, the order oldest, and nothing that selects entries. If
-// an entry of that range is pruned, the answer is the problem pruned. A search leaves such entries out, and says where
-// the log begins. Before you read the checkpoint for an export, send export. Its entry proves that the export reaches
-// up to now. A client can begin 60 exports or lists of names in an hour.
+// an entry of that range is pruned, the response is the problem pruned. A search leaves such entries out, and says
+// where the log begins. Before you read the checkpoint for an export, send export. Its entry proves that the export
+// reaches up to now. A client can begin 60 exports or lists of names in an hour.
 func (c *Client) GetLogEntries(ctx context.Context, r wire.LogQuery) (*wire.LogEntries, error) {
 	return ask[wire.LogEntries](ctx, c, "GET", "/v1/log/entries", r)
 }
 
 // GetLogProof proves that an entry is in the log. By the index of the entry, or by the request that it records. The
-// answer is a C2SP tlog-proof: the entry, its inclusion proof and a checkpoint. If a request used several keys, it has
-// several entries, and this is the proof of the first.
+// response is a C2SP tlog-proof: the entry, its inclusion proof and a checkpoint. If a request used several keys, it
+// has several entries, and this is the proof of the first.
 func (c *Client) GetLogProof(ctx context.Context, r wire.LogProofQuery) ([]byte, error) {
 	return askText(ctx, c, "GET", "/v1/log/proofs", r)
 }
 
 // GetCosignedCheckpoint reads the recent checkpoint with the most signatures. A C2SP tlog-checkpoint. Signatures of
 // witnesses count first, then those of nodes. On a busy log, the newest checkpoint is replaced before a witness has
-// signed it. So send its size as min_size, and ask until the answer satisfies your policy.
+// signed it. So send its size as min_size, and ask until the response satisfies your policy.
 func (c *Client) GetCosignedCheckpoint(
 	ctx context.Context, tree string, r wire.CosignedCheckpointQuery,
 ) ([]byte, error) {
@@ -417,13 +419,13 @@ func (c *Client) PutLogCopyRetention(ctx context.Context, r wire.LogCopyRetentio
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/copy-retention", r)
 }
 
-// PutLogWitnesses replaces the list of witnesses. A witness that doesn't answer holds nothing up.
+// PutLogWitnesses replaces the list of witnesses. A witness that doesn't answer blocks nothing.
 func (c *Client) PutLogWitnesses(ctx context.Context, r wire.LogWitnesses) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/witnesses", r)
 }
 
-// WriteLogRemark writes a remark into the log. For auditors, for example before maintenance. Don't write names of
-// people into it: the log can't forget them.
+// WriteLogRemark writes a remark into the log. For auditors, for example before maintenance. Don't write personal names
+// into it: log entries can't be edited.
 func (c *Client) WriteLogRemark(ctx context.Context, r wire.LogRemark) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/log/remarks", r)
 }
@@ -434,14 +436,15 @@ func (c *Client) RecordLogArchive(ctx context.Context, r wire.LogArchive) error 
 	return c.do(ctx, "POST", "/v1/log/archives", r, nil)
 }
 
-// PruneLog removes old entries from all nodes. Only entries that are older than the retention, and that an archive or a
-// keeper has. Otherwise the answer is the problem policy, with the reason. Proofs of the other entries still work.
+// PruneLog removes old entries from all nodes. Only entries that are older than the retention period, and that an
+// archive or a keeper has. Otherwise the response is the problem policy, with the reason. Proofs of the other entries
+// still work.
 func (c *Client) PruneLog(ctx context.Context, r wire.LogPruning) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/log/prunings", r)
 }
 
-// GetProposals reads the proposals. Those that are open, and those that ended in the last 30 days. Only the officers of
-// a tenant see those about its accounts. From feature level 5 on, its help desk does too.
+// GetProposals reads the proposals. Those that are open, and those that closed in the last 30 days. Only the officers
+// of a tenant see those about its accounts. From feature level 5 on, its help desk does too.
 func (c *Client) GetProposals(ctx context.Context) (*wire.Proposals, error) {
 	return ask[wire.Proposals](ctx, c, "GET", "/v1/proposals", nil)
 }
@@ -451,15 +454,14 @@ func (c *Client) GetProposal(ctx context.Context, id string) (*wire.Proposal, er
 	return ask[wire.Proposal](ctx, c, "GET", "/v1/proposals/{id}", nil, id)
 }
 
-// DecideProposal approves or rejects a proposal. The signature counts, and not who sends it. A rejection is a vote, not
-// a veto: a proposal ends when too few operators are left to approve it. But whoever made a proposal withdraws it with
-// their rejection. A passkey's approval stops counting if the passkey or its account is suspended while the proposal is
-// open.
+// DecideProposal approves or rejects a proposal. The signature counts, and not who sfails it. A rejection is a vote,
+// not a veto: a proposal ends when too few operators are left to approve it. But a rejection by the proposer withdraws
+// it. A passkey's approval stops counting if the passkey or its account is suspended while the proposal is open.
 func (c *Client) DecideProposal(ctx context.Context, id string, r wire.Ballot) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/proposals/{id}/decisions", r, id)
 }
 
-// PutOperators proposes other operators, or another number of approvals. It ends all other open proposals.
+// PutOperators proposes to change the operators or the number of approvals. It cancels all other open proposals.
 func (c *Client) PutOperators(ctx context.Context, r wire.Roster) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/operators", r)
 }
@@ -469,17 +471,17 @@ func (c *Client) GetClients(ctx context.Context) (*wire.Clients, error) {
 	return ask[wire.Clients](ctx, c, "GET", "/v1/clients", nil)
 }
 
-// AdmitClient proposes to let a client in. Only its key counts. The client makes its own certificate, and renews its
-// key every few days until the end that you give, or until it is suspended. To admit several clients of a tenant, and
-// set its policy and its webhook with the same proposal, give setup.
+// AdmitClient proposes to admit a client. Its key identifies it. The client signs its own certificate, and renews its
+// key every few days until the expiry date that you give, or until it is suspended. To admit several clients of a
+// tenant, and set its policy and its webhook with the same proposal, give setup.
 func (c *Client) AdmitClient(ctx context.Context, r wire.ClientRequest) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/clients", r)
 }
 
-// RenewClient replaces this client's key. Ask over a connection with the old key, which works for ten more minutes. The
-// function KeepRenewed of the Go client does this every day. For 30 days after its expiry, a key that is neither
-// suspended nor replaced can still do this, and nothing else. If no answer came and the old key is refused, send the
-// same request with the new key: a success says that the renewal was done.
+// RenewClient replaces this client's key. Send this over a connection with the old key, which works for ten more
+// minutes. The function KeepRenewed of the Go client does this every day. For 30 days after its expiry, a key that is
+// neither suspended nor replaced can still do this, and nothing else. If no response came and the old key is rejected,
+// send the same request with the new key: a success says that the renewal was done.
 func (c *Client) RenewClient(ctx context.Context, r wire.ClientRenewal) (*wire.Client, error) {
 	return ask[wire.Client](ctx, c, "POST", "/v1/clients/renewals", r)
 }
@@ -491,8 +493,8 @@ func (c *Client) WithholdNames(ctx context.Context, r wire.NameWithholding) (*wi
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/clients/name-withholdings", r)
 }
 
-// Suspend proposes to suspend a client or a tenant, or to let it in again. One operator is enough to suspend. Within a
-// second, all nodes refuse it, also on open connections. Nothing is lost. To reopen or extend many clients with one
+// Suspend proposes to suspend a client or a tenant, or to readmit it. One operator is enough to suspend. Within a
+// second, all nodes reject it, even on open connections. Nothing is lost. To reopen or extend many clients with one
 // proposal, give extend. The field image is deprecated: use POST /v1/images and POST /v1/images/cancellations.
 func (c *Client) Suspend(ctx context.Context, r wire.Suspension) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/suspensions", r)
@@ -503,8 +505,8 @@ func (c *Client) Livez(ctx context.Context) error {
 	return c.do(ctx, "GET", "/livez", nil, nil)
 }
 
-// Readyz asks whether the node can verify codes. If not, the answer is the problem unavailable. Clients that the
-// cluster knows are told what is missing.
+// Readyz checks whether the node can verify codes. If not, the response is the problem unavailable. Clients that the
+// cluster knows see what is missing.
 func (c *Client) Readyz(ctx context.Context) error {
 	return c.do(ctx, "GET", "/readyz", nil, nil)
 }
@@ -514,34 +516,35 @@ func (c *Client) GetCluster(ctx context.Context) (*wire.Cluster, error) {
 	return ask[wire.Cluster](ctx, c, "GET", "/v1/cluster", nil)
 }
 
-// AdmitNode proposes to let a node join. With the request that `strongroom join` has written. Only a node with exactly
+// AdmitNode proposes to admit a node. With the request that `strongroom join` has written. Only a node with exactly
 // these keys can join then.
 func (c *Client) AdmitNode(ctx context.Context, r wire.JoinRequest) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/nodes", r)
 }
 
-// Join joins the cluster. For new nodes. Until operators have approved exactly this request, the answer is the problem
-// not-approved, and nothing is stored. Then it is no-keys until the safe has wrapped the cluster's keys for the node.
-// The command is strongroom join.
+// Join joins the cluster. For new nodes. Until operators have approved exactly this request, the response is the
+// problem not-approved, and nothing is stored. Then it is no-keys until the safe has wrapped the cluster's keys for the
+// node. The command is strongroom join.
 func (c *Client) Join(ctx context.Context, r wire.JoinRequest) (*wire.Admission, error) {
 	return ask[wire.Admission](ctx, c, "POST", "/v1/join", r)
 }
 
-// Ceremony asks what the safe has to do next. The safe is the token that can pass the wrapping keys on. The request
-// says what it has just done. The answer has the next step, or nothing if no approved act waits for the safe. The
-// command is strongroom ceremony.
+// Ceremony asks what the safe has to do next. The safe is the token that distributes the wrapping keys. The request
+// says what it has just done. The response contains the next step, or nothing if no approved operation is waiting for
+// the safe. The command is strongroom ceremony.
 func (c *Client) Ceremony(ctx context.Context, r wire.SafeReport) (*wire.SafeTask, error) {
 	return ask[wire.SafeTask](ctx, c, "POST", "/v1/ceremony", r)
 }
 
 // RotateKey proposes a new version of the wrapping key. For all nodes that are members now. When operators have
-// approved it, the safe makes it in a ceremony. With all or stolen, the cluster's other keys are rotated too.
+// approved it, the safe generates it in a ceremony. With all or stolen, the cluster's other keys are rotated too.
 func (c *Client) RotateKey(ctx context.Context, r wire.NewVersion) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/wrapping-key", r)
 }
 
-// RetireKey proposes to destroy an old version of the wrapping key. It is the problem sealed while anything is sealed
-// under it. With the word authority as the version, it proposes to end the old roots after a rotation of all keys.
+// RetireKey proposes to destroy an old version of the wrapping key. Fails with the problem sealed while anything is
+// encrypted under it. With the word authority as the version, it proposes to retire the old CA certificates after a
+// rotation of all keys.
 func (c *Client) RetireKey(ctx context.Context, version string, r wire.Retirement) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/wrapping-key/{version}", r, version)
 }
@@ -552,7 +555,7 @@ func (c *Client) ReportBackup(ctx context.Context, r wire.BackupReceipt) error {
 	return c.do(ctx, "POST", "/v1/backup-receipts", r, nil)
 }
 
-// ReportSafes reports the keys and the operators that each safe has. It is refused if the safe has other keys than the
+// ReportSafes reports the keys and the operators that each safe has. It is rejected if the safe has other keys than the
 // node. From feature level 7 on, the cluster records the statements of the approved safe and of its copies. Each
 // command that opens the safe sends this.
 func (c *Client) ReportSafes(ctx context.Context, r wire.SafeStatements) error {
@@ -565,8 +568,8 @@ func (c *Client) GetSafeHistory(ctx context.Context) (*wire.SafeHistory, error) 
 	return ask[wire.SafeHistory](ctx, c, "GET", "/v1/safes", nil)
 }
 
-// SetRecoveryRecipient lets nodes make recovery keys for the safe. A ceremony calls this. Each node on the image then
-// replaces the recovery key of its disk. Needs feature level 7.
+// SetRecoveryRecipient lets nodes generate recovery keys for the safe. A ceremony calls this. Each node on the image
+// then replaces the recovery key of its disk. Needs feature level 7.
 func (c *Client) SetRecoveryRecipient(ctx context.Context, r wire.RecoveryRecipient) error {
 	return c.do(ctx, "POST", "/v1/safes/recipient", r, nil)
 }

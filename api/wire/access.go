@@ -8,32 +8,32 @@ const MyAccount = "my-account"
 // MethodBrowser is what rules call both MethodBrowserToken and MethodDeviceSignature.
 const MethodBrowser = "browser"
 
-// Waived is the outcome for somebody who needs no second factor yet, and the method of their session.
+// Waived is the outcome for an exempt user, who needs no second factor yet, and the method of their session.
 const Waived = "waived"
 
-// Rule tightens the policy for some sign-ins. It matches if all its conditions hold.
+// Rule tightens the policy for some sign-ins. It matches if all its conditions are met.
 type Rule struct {
-	// The log has it, and so does the page of a person who is refused. Lower-case letters, digits and hyphens.
+	// It appears in the audit log, and on the page that a denied user sees. Lower-case letters, digits and hyphens.
 	Name string `json:"name" minLength:"1" maxLength:"32" example:"admins"`
-	// The person is in one of these groups of the policy. Default: anybody.
+	// The user is in one of these groups of the policy. Default: anyone.
 	Groups []string `json:"groups,omitzero" maxItems:"32"`
-	// The person is in none of these groups of the policy.
+	// The user is in none of these groups of the policy.
 	ExceptGroups []string `json:"except_groups,omitzero" maxItems:"32"`
 	// The ids of OpenID clients, the services of RADIUS gateways, PAM, privacyIDEA and LemonLDAP, or my-account.
 	// Default: all.
 	Applications []string `json:"applications,omitzero" maxItems:"32"`
-	// The person's address is in one of these networks, in CIDR. Default: anywhere.
+	// The user's address is in one of these networks, in CIDR. Default: anywhere.
 	Networks []string `json:"networks,omitzero" maxItems:"32"`
-	// The person's address is in none of these networks.
+	// The user's address is in none of these networks.
 	ExceptNetworks []string `json:"except_networks,omitzero" maxItems:"32"`
 	// Only these methods count. otp: a code of an app, a token or a trusted device. browser: a trusted browser or device, without
 	// a code. Default: all.
 	Methods []string `json:"methods,omitzero" maxItems:"6" enum:"passkey,otp,phone,backup_code,app_password,browser"`
 	// A trusted browser or device needs no code for so many days after it was added; 0: not at all. Default: browser_days.
 	RememberDays *int `json:"remember_days,omitzero" minimum:"0" maximum:"400"`
-	// Nobody gets in.
+	// Denies access.
 	Deny bool `json:"deny,omitzero"`
-	// The log says what the rule would refuse, and the next rule is tried.
+	// The log records what the rule would deny, and the next rule is tried.
 	ReportOnly bool `json:"report_only,omitzero"`
 }
 
@@ -72,11 +72,11 @@ type Waiver struct {
 	UsedAt time.Time `json:"used_at,omitzero"`
 }
 
-// WaiverRequest asks to let somebody in who hasn't enrolled yet. You have checked their password.
+// WaiverRequest asks to admit a user who hasn't enrolled yet. You have checked their password.
 type WaiverRequest struct {
 	// One of the policy's enrol_applications.
 	Application string `json:"application" minLength:"1" maxLength:"128" example:"vpn"`
-	// The id of the person whose password was right.
+	// The id of the user whose password was right.
 	Person string `json:"person" minLength:"1" maxLength:"64"`
 	// With one use, of the kind prompt. It gives a token only to the application.
 	Session *NewSession `json:"session,omitzero"`

@@ -30,7 +30,7 @@ type NewAccount struct {
 type Account struct {
 	// The name that the front-end gave to the account.
 	Account string `json:"account" example:"u-1042"`
-	// Absent if the account has no person's id.
+	// Absent if the account has no directory id.
 	Person *Person `json:"person,omitzero"`
 	// Only with a person.
 	Directory *DirectoryState `json:"directory,omitzero"`
@@ -46,7 +46,7 @@ type Account struct {
 	WarnedSince time.Time `json:"warned_since,omitzero"`
 	// The warnings of the last seven days, newest first; at most 8.
 	Warnings []Warning `json:"warnings,omitzero"`
-	// Codes are refused now, right ones too: by the cluster, or by the module of a node.
+	// Codes are rejected now, correct ones too: by the cluster, or by the module of a node.
 	Locked bool `json:"locked"`
 	// When the next attempt is possible. Absent if the account is not locked, or if waiting doesn't help.
 	RetryAt time.Time `json:"retry_at,omitzero"`
@@ -54,8 +54,9 @@ type Account struct {
 	Failures int `json:"failures" minimum:"0"`
 	// Devices, authenticators, passkeys, phones, browsers, app passwords, backup codes, the recovery key and a temporary pass.
 	Credentials []Credential `json:"credentials"`
-	// Somebody who didn't prove to be the owner wants to remove the account or its last credential. That is possible from
-	// this time on, for 14 days. If the last credential is gone already, nothing can be added before. Absent: nobody does.
+	// Someone who hasn't authenticated as the owner wants to remove the account or its last credential. That is
+	// possible from this time on, for 14 days. If the last credential is gone already, nothing can be added before.
+	// Absent: nobody does.
 	RemovableAt time.Time `json:"removable_at,omitzero"`
 	// The account has a factor, or had one. Don't take a password alone for it.
 	HadFactor bool `json:"had_factor,omitzero"`
@@ -91,7 +92,7 @@ type Account struct {
 	PasswordWatch *PasswordWatch `json:"password_watch,omitzero"`
 	// The recovery that is waiting or ready. Absent: none is.
 	Recovery *Recovery `json:"recovery,omitzero"`
-	// The person should do this. Otherwise, one lost device or phone can lock them out.
+	// The user should do this. Otherwise, one lost device or phone can lock them out.
 	Advice []string `json:"advice" enum:"add_phone,add_device,check_phone,add_passkey"`
 }
 
@@ -113,7 +114,7 @@ const (
 // Protection says whether an account has a second factor.
 type Protection struct {
 	// It doesn't say whether the account has a second factor: had_factor does.
-	// off: none of the rules of protection hold. pending: on as soon as the first phone is confirmed. two_factor: devices and phones
+	// off: none of the protection rules apply. pending: on as soon as the first phone is confirmed. two_factor: devices and phones
 	// bring codes. two_step: the older scheme with codes of four digits.
 	Mode string `json:"mode" enum:"off,pending,two_factor,two_step"`
 	// The assurance of an accepted verification for this account. The weakest is named first. A web app's proof can have more.
@@ -140,14 +141,14 @@ type ProtectionChange struct {
 	Mode string `json:"mode,omitzero" enum:"two_factor,two_step,off"`
 	// Accept only passkeys from now on, or all credentials again. Name in Step-Up the sign-in in which a passkey signed this.
 	KeysOnly *bool `json:"keys_only,omitzero"`
-	// For two_factor: the device on which the person turns it on. Either the id of a trusted device, or the public_key
+	// For two_factor: the device on which the user turns it on. Either the id of a trusted device, or the public_key
 	// of a new device, which becomes trusted in the same step. For two_step: platform and system_version of the best
-	// device that the person has.
+	// device that the user has.
 	Device *Device `json:"device,omitzero"`
 	// For two_factor: settings that you want back if protection is turned off, such as old security questions; base64,
 	// at most 16 KiB of data. The hardware seals them and destroys their key after 14 days.
 	EarlierSettings Secret `json:"earlier_settings,omitzero" maxLength:"21848"`
-	// You asked the person your own questions before. The log notes it.
+	// You asked the user your own questions before. The log notes it.
 	Checked bool `json:"checked,omitzero"`
 	// For off: the token from the notice that protection is on.
 	LinkToken Secret `json:"link_token,omitzero" maxLength:"64"`
@@ -163,13 +164,13 @@ type AccountSuspension struct {
 	Suspended bool `json:"suspended"`
 	// The id of a credential of any kind. Absent: the whole account.
 	Credential string `json:"credential,omitzero" minLength:"1" maxLength:"64" example:"c4tq7m2zyh5wn8kd"`
-	// In the place of credential: several, such as all on a stolen phone. All change, or none. It needs feature level 5.
+	// Instead of credential: several, such as all on a stolen phone. All change, or none. It needs feature level 5.
 	Credentials []string `json:"credentials,omitzero" minItems:"1" maxItems:"64"`
-	// With suspended and credentials: they may be in other hands. All sessions end, and the next reset also ends whatever is added from
-	// now on. It needs feature level 6. From level 8 on, it revokes all app passwords.
+	// With suspended and credentials: they may be compromised. All sessions are revoked, and the next reset also
+	// revokes whatever is added from now on. It needs feature level 6. From level 8 on, it revokes all app passwords.
 	Stolen bool `json:"stolen,omitzero"`
-	// Set or lift the suspension for a person who has left the directory. It is apart from the other one: either closes the
-	// account. Only for an enroller, and an account with a person's id.
+	// Set or lift the suspension for a user who has left the directory. It is separate from the other one: either
+	// blocks the account. Only for an enroller, and an account with a directory id.
 	Directory bool `json:"directory,omitzero"`
 	// With suspended and directory: delete the account, if it has that suspension. The usual wait applies, and lifting that
 	// suspension takes this deletion back.
@@ -184,10 +185,10 @@ type Veto struct {
 
 // PasswordChange tells that the password of an account was changed.
 type PasswordChange struct {
-	// Somebody else may know the old password: remove browsers and devices, and suspend authenticators, passkeys and
+	// Someone else may know the old password: remove browsers and devices, and suspend authenticators, passkeys and
 	// backup codes. The passkeys of a keys-only account stay as they are.
 	Security bool `json:"security,omitzero"`
-	// The id of the trusted device, authenticator or passkey that the person uses now. It stays as it is.
+	// The id of the trusted device, authenticator or passkey in use now. It is unaffected.
 	Device string `json:"device,omitzero" maxLength:"64"`
 	// The grant from a verification for a password reset. It is used up.
 	Grant Secret `json:"grant,omitzero" maxLength:"64"`
@@ -198,7 +199,7 @@ type PasswordChange struct {
 
 // Eligibility says whether a device or an account can have protection.
 type Eligibility struct {
-	// The name of the account, if you have asked by its person's id.
+	// The name of the account, if you have asked by directory id.
 	Account  string `json:"account,omitzero" example:"u-1042"`
 	Eligible bool   `json:"eligible"`
 	// Such a device gets codes and notices. For an account alone: one of its devices does.
@@ -211,7 +212,7 @@ type Eligibility struct {
 	Passkeys *PasskeyPolicy `json:"passkeys,omitzero"`
 	// Whatever was asked. Absent below feature level 5.
 	Offers *Offers `json:"offers,omitzero"`
-	// Whatever was asked. The policy refuses the codes of all devices of the platform web.
+	// Whatever was asked. The policy rejects the codes of all devices of the platform web.
 	NoWebDevices bool `json:"no_web_devices,omitzero"`
 	// Only the version, unless you ask for rules. Absent: the tenant has neither access rules nor enrol_until.
 	Access *AccessRules `json:"access,omitzero"`
@@ -221,11 +222,11 @@ type Eligibility struct {
 
 // Offers says what the tenant's policy and gateway allow, so that pages offer only what can work.
 type Offers struct {
-	// A device of the platform web can be added, and its codes sign people in.
+	// A device of the platform web can be added, and its codes sign users in.
 	WebDevices bool `json:"web_devices"`
 	// Some of those devices can ask for a password reset: see password_reset_from of a device.
 	WebPasswordReset bool `json:"web_password_reset"`
-	// Browsers can be trusted, and the signature of a device of the platform web takes the place of a code.
+	// Browsers can be trusted, and the signature of a device of the platform web replaces a code.
 	TrustedBrowsers bool `json:"trusted_browsers"`
 	// Codes can be sent to phones.
 	Phones bool `json:"phones"`
@@ -235,9 +236,9 @@ type Offers struct {
 	UndoProtection bool `json:"undo_protection"`
 	// Recoveries can be started.
 	Recovery bool `json:"recovery"`
-	// The seed of a new authenticator can be shown, and its codes sign people in.
+	// The seed of a new authenticator can be shown, and its codes sign users in.
 	Authenticators bool `json:"authenticators"`
-	// App passwords can be made, and sign people in.
+	// App passwords can be created, and sign users in.
 	AppPasswords bool `json:"app_passwords"`
 }
 
@@ -251,6 +252,6 @@ type EligibilityQuery struct {
 	Account string `json:"account,omitzero" maxLength:"128" example:"u-1042"`
 	// Answer with the whole list of access rules.
 	Rules bool `json:"rules,omitzero"`
-	// In the place of account: the id of its person. It needs feature level 5.
+	// Instead of account: the user's directory id. It needs feature level 5.
 	Person string `json:"person,omitzero" maxLength:"64" pattern:"^[a-z0-9][a-z0-9._-]*$"`
 }

@@ -2,7 +2,7 @@ package wire
 
 import "encoding/base64"
 
-// BackupQuery says which part of the key-usage log a backup has.
+// BackupQuery says which part of the audit log a backup contains.
 type BackupQuery struct {
 	// Index of the first log entry in the backup. Default: 0, for the whole log. To leave out what an earlier backup has,
 	// give the index at which that one ends. Then both are needed to restore.

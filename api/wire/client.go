@@ -6,7 +6,7 @@ import "time"
 type ClientRequest struct {
 	// A P-256 or Ed25519 key, PKIX DER.
 	PublicKey []byte `json:"public_key,omitzero" maxLength:"1024"`
-	// A verifier asks whether somebody is the owner of an account. An enroller changes what an account trusts. A frontend
+	// A verifier authenticates users. An enroller changes what an account trusts. A frontend
 	// is both. A helpdesk looks accounts up, and helps their owners. An auditor reads the log.
 	Role string `json:"role,omitzero" enum:"frontend,verifier,enroller,helpdesk,auditor"`
 	// Not for auditors.
@@ -24,7 +24,7 @@ type ClientRequest struct {
 	NamesOf []string `json:"names_of,omitzero" maxItems:"16"`
 	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym. It needs feature level 7.
 	NoNameSearch bool `json:"no_name_search,omitzero"`
-	// In the place of public_key, role and name. The tenant and the lifetimes count for all its clients.
+	// Instead of public_key, role and name. The tenant and the lifetimes count for all its clients.
 	Setup *TenantSetup `json:"setup,omitzero"`
 }
 
@@ -61,7 +61,8 @@ type ClientRenewal struct {
 	Signature []byte `json:"signature" maxLength:"256"`
 	// The same, made with the new key.
 	Proof []byte `json:"proof" maxLength:"256"`
-	// The renewals that led to the old key, oldest first. After a restore, the cluster repeats those that its backup lacks.
+	// The renewals that led to the old key, oldest first. After a restore, the cluster repeats those missing from its
+	// backup.
 	Earlier []EarlierRenewal `json:"earlier,omitzero" maxItems:"40"`
 }
 
@@ -83,7 +84,7 @@ type Client struct {
 	State string `json:"state,omitzero" enum:"working,renewal_overdue,expired_renewable,expired,admission_ended,suspended,replaced"`
 	// SHA-256 of the public key, in hexadecimal digits.
 	Key string `json:"key"`
-	// When the key ends. The client renews it before.
+	// When the key expires. The client renews it before.
 	EndsAt time.Time `json:"ends_at"`
 	// After that, operators have to let the client in again. With until_suspended, it is 9999-01-01T00:00:00Z.
 	RenewUntil time.Time `json:"renew_until"`
@@ -101,9 +102,9 @@ type Client struct {
 	NamesOf []string `json:"names_of,omitzero"`
 	// This auditor can't search the log by an account's name.
 	NoNameSearch bool `json:"no_name_search,omitzero"`
-	// Only in the answer to a renewal: the certificates of the cluster's authority, as PEM. Keep them as authority.pem.
+	// Only in the response to a renewal: the certificates of the cluster's CA, as PEM. Keep them as authority.pem.
 	Authority string `json:"authority,omitzero"`
-	// Only in the answer to a renewal, once the authority has been rotated: its new roots with the safe's signatures, oldest first.
+	// Only in the response to a renewal, once the CA has been rotated: its new roots with the safe's signatures, oldest first.
 	Roots []SignedRoot `json:"roots,omitzero"`
 }
 
@@ -118,13 +119,13 @@ type NameWithholding struct {
 	Client string `json:"client" maxLength:"512" example:"spiffe://strongroom.example/auditor/jo"`
 }
 
-// Suspension refuses a client or a tenant, or lets it in again.
+// Suspension blocks a client or a tenant, or readmits it.
 type Suspension struct {
 	Client string `json:"client,omitzero" maxLength:"512" example:"spiffe://strongroom.example/tenant/acme/frontend/web-1"`
 	Tenant string `json:"tenant,omitzero" maxLength:"64" example:"acme"`
 	// Let it in again. With image: approve the update.
 	Reopen bool `json:"reopen,omitzero"`
-	// In the place of client and tenant. It suspends nobody.
+	// Instead of client and tenant. It suspends nobody.
 	Extend *Extension `json:"extend,omitzero"`
 	// This field is deprecated. With reopen, it does the same as POST /v1/images, and without, the same as
 	// POST /v1/images/cancellations. It must not be given with client, tenant or extend.
@@ -132,7 +133,7 @@ type Suspension struct {
 }
 
 // Extension gives the present keys of clients their full lifetime again, and extends their admissions. With reopen, it also lifts
-// their suspensions, and leaves admissions that have not ended as they are, unless lifetime_seconds or
+// their suspensions, and leaves admissions that have not expired as they are, unless lifetime_seconds or
 // until_suspended is given.
 type Extension struct {
 	// Their SPIFFE IDs.

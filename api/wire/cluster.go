@@ -10,7 +10,7 @@ type Cluster struct {
 	// The node that answers.
 	Node    string `json:"node" example:"n1"`
 	Version string `json:"version,omitzero"`
-	// Which rules hold. It rises when all nodes know the next ones.
+	// Which rules apply. It rises when all nodes know the next ones.
 	FeatureLevel uint32 `json:"feature_level,omitzero"`
 	// The highest feature level that the node that answers knows.
 	KnownLevel uint32 `json:"known_level,omitzero"`
@@ -21,7 +21,7 @@ type Cluster struct {
 	Applied uint64 `json:"applied"`
 	// The difference between this node's clock and the median of the others.
 	ClockOffsetMS float64 `json:"clock_offset_ms"`
-	// Entries of the key-usage log that this node still has to fetch from other nodes.
+	// Entries of the audit log that this node still has to fetch from other nodes.
 	LogMissing int64 `json:"log_missing,omitzero"`
 	// Absent in a cluster of an earlier release, where one operator's certificate is enough for everything.
 	Operators []Operator `json:"operators,omitzero"`
@@ -41,23 +41,23 @@ type Cluster struct {
 	ApprovalKey string `json:"approval_key,omitzero"`
 	// Absent if this node runs the package, and no image is approved.
 	Image ImageStatus `json:"image,omitzero"`
-	// Absent if this node makes no backups by itself.
+	// Absent if this node has no backup schedule.
 	Backup *LastBackup `json:"backup,omitzero"`
-	// Why this node's module can't make a key for the earlier settings of a day. Absent if it has all keys.
+	// Why this node's module can't generate a key for the earlier settings of a day. Absent if it has all keys.
 	DayKeyProblem string `json:"day_key_problem,omitzero"`
 	// A known weakness of this node's module, and what to do. Absent if there is none.
 	ModuleWarning string `json:"module_warning,omitzero"`
-	// Absent in the answer of a node of an earlier release.
+	// Absent in the response of a node of an earlier release.
 	Modules Modules `json:"modules,omitzero"`
-	// Absent in the answer of a node of an earlier release.
+	// Absent in the response of a node of an earlier release.
 	Keys Keys `json:"keys,omitzero"`
-	// Absent in the answer of a node of an earlier release.
+	// Absent in the response of a node of an earlier release.
 	Recovery *DisasterRecovery `json:"recovery,omitzero"`
 	// What needs an operator, by the state and the clock of the node that answers. At most 200 of each cause.
 	Troubles []Trouble `json:"troubles,omitzero"`
 }
 
-// Trouble is something that needs an operator, now or soon.
+// Trouble is a problem that needs an operator, now or soon.
 type Trouble struct {
 	// The alert for it has the same name: client-expired is StrongroomClientExpired. Later releases may add causes.
 	Cause string `json:"cause" example:"client-expired"`
@@ -71,9 +71,9 @@ type Trouble struct {
 	Subject string `json:"subject,omitzero"`
 	// When something runs out, or ran out. Absent if there is no such time.
 	Due time.Time `json:"due,omitzero"`
-	// What is wrong, for people.
+	// A human-readable description of the problem.
 	Text string `json:"text"`
-	// What ends it, for people. Commands are in backticks. Absent if the text says it.
+	// How to fix it. Commands are in backticks. Absent if the text says it.
 	Fix string `json:"fix,omitzero"`
 }
 
@@ -87,7 +87,7 @@ const (
 type LastBackup struct {
 	// When the newest backup was made, by this node or another. Absent if there is none.
 	MadeAt time.Time `json:"made_at,omitzero"`
-	// Why the last try to make one has failed. Absent if it hasn't.
+	// Why the last backup failed. Absent if it succeeded.
 	Problem string `json:"problem,omitzero"`
 	// The node hasn't read its backups yet.
 	Unknown bool `json:"unknown,omitzero"`
@@ -132,7 +132,7 @@ type JoinRequest struct {
 	LogKey []byte `json:"log_key" maxLength:"2048"`
 	// The key to which the safe wraps the keys of the cluster: RSA, or P-256 in a TPM. PKIX DER.
 	TransportKey []byte `json:"transport_key" maxLength:"2048"`
-	// Whether the module keeps the transport key for good. Then the node gets new versions of the wrapping key only
+	// Whether the module keeps the transport key permanently. Then the node gets new versions of the wrapping key only
 	// through it.
 	KeepsTransportKey bool   `json:"keeps_transport_key,omitzero"`
 	ModuleSerial      string `json:"module_serial" maxLength:"64"`
@@ -176,7 +176,8 @@ type WrappingKey struct {
 	Old []uint32 `json:"old,omitzero"`
 	// Those of them that nothing needs any more.
 	Retirable []uint32 `json:"retirable,omitzero"`
-	// The versions that a safe must have for a rotation or a ceremony. Absent in the answer of a node of an earlier release.
+	// The versions that a safe must have for a rotation or a ceremony. Absent in the response of a node of an earlier
+	// release.
 	InUse []uint32 `json:"in_use,omitzero"`
 	// Seeds that still have to be sealed again, under the active version. The node counts them now and then.
 	SeedsLeft int64 `json:"seeds_left,omitzero"`
@@ -189,7 +190,7 @@ type WrappingKey struct {
 type NewVersion struct {
 	// The key with which the safe signs, PKIX DER.
 	SafeKey []byte `json:"safe_key" maxLength:"1024"`
-	// Also rotate the authority, the device-trust key, the code key and the pepper. Needs feature level 6.
+	// Also rotate the CA, the device-trust key, the code key and the pepper. Needs feature level 6.
 	All bool `json:"all,omitzero"`
 	// Removed nodes that were stolen. It implies all, and marks the present credentials and webhooks as exposed.
 	Stolen []string `json:"stolen,omitzero" maxItems:"16"`
@@ -199,7 +200,7 @@ type NewVersion struct {
 type Retirement struct {
 	// How many damaged seeds operators give up. Their codes never work again. Default: 0. Needs feature level 3.
 	Lose uint32 `json:"lose,omitzero"`
-	// For the authority: go on although some clients haven't reported the new root.
+	// For the CA: continue even if some clients haven't reported the new root.
 	CutOff bool `json:"cut_off,omitzero"`
 }
 
@@ -213,7 +214,7 @@ type SafeReport struct {
 	Resealed []ResealedBlob `json:"resealed,omitzero" maxItems:"1024"`
 	// The safe's signature of the list resealed, also of an empty one.
 	Signature []byte `json:"signature,omitzero" maxLength:"256"`
-	// Nodes that the safe doesn't let in, though they were approved.
+	// Nodes that the safe doesn't admit, though they were approved.
 	Refused []string `json:"refused,omitzero" maxItems:"1024"`
 	// Send it only from feature level 6 on.
 	Label *SafeLabel `json:"label,omitzero"`
@@ -253,7 +254,7 @@ type WrappedKeys struct {
 type SafeTask struct {
 	// A proposal with the signatures of the operators, as CBOR. The safe verifies it, because a node could lie.
 	Order []byte `json:"order,omitzero"`
-	// The transport key of a node that lacks the newest version, with its signature, as CBOR.
+	// The transport key of a node that is missing the newest version, with its signature, as CBOR.
 	Offer  []byte       `json:"offer,omitzero"`
 	Reseal []SealedBlob `json:"reseal,omitzero"`
 	// The versions that each node has, signed by the node, as CBOR. Absent unless the safe still has a retired version.

@@ -29,14 +29,14 @@ const (
 type Credential struct {
 	ID   string `json:"id" example:"mfzgk5dfon2gs3th"`
 	Kind string `json:"kind" enum:"device,authenticator,phone,browser,app_password,recovery_key,backup_codes,passkey,temporary_pass"`
-	// The name that people see.
+	// The display name.
 	Name string `json:"name,omitzero" example:"Alice's phone"`
 	// pending: a phone that is not confirmed yet. lost, erased: a device or passkey that is no longer trusted. suspended: it
 	// proves nothing until an enroller lifts that.
 	State   string    `json:"state" enum:"active,pending,lost,erased,suspended"`
 	AddedAt time.Time `json:"added_at"`
-	// When it last proved something. Absent if no use is recorded. Below feature level 7, that leaves out texts, calls,
-	// a device's answers to prompts, and the recovery key.
+	// When it last authenticated the user. Absent if no use is recorded. Below feature level 7, that leaves out SMS,
+	// calls, a device's answers to prompts, and the recovery key.
 	UsedAt time.Time `json:"used_at,omitzero"`
 	// When it was reported lost or erased.
 	ReportedAt time.Time `json:"reported_at,omitzero"`
@@ -44,9 +44,10 @@ type Credential struct {
 	SuspendedAt time.Time `json:"suspended_at,omitzero"`
 	// Who has suspended it. Only for the help desk and officers. Absent if it isn't recorded.
 	SuspendedBy *Requester `json:"suspended_by,omitzero"`
-	// From then on it proves nothing. Absent: it doesn't end by itself.
+	// When it expires. Absent: it never expires.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	// Changes whenever the proofs that were made with it end: see Proof. Absent while it proves nothing, and below feature level 5.
+	// Changes whenever the proofs that were made with it are revoked: see Proof. Absent while it can't be used, and
+	// below feature level 5.
 	Generation string `json:"generation,omitzero" example:"5f1b7c0de2a94c3880d6b1a7e49f2c35"`
 	// What access rules ask beside its own method. Only in a tenant with rules, and from feature level 7 on.
 	Inherited *Inheritance `json:"inherited,omitzero"`
@@ -74,7 +75,7 @@ type Credential struct {
 // NewCredential adds a credential. Exactly one of device, authenticator, passkey, phone, app_password, backup_codes,
 // recovery_key and browser is present.
 type NewCredential struct {
-	// The name that people see.
+	// The display name.
 	Name string `json:"name,omitzero" maxLength:"128" example:"Alice's phone"`
 	// A device with a key of its own. It becomes trusted.
 	Device *Device `json:"device,omitzero"`
@@ -86,7 +87,7 @@ type NewCredential struct {
 	// A phone. With channel it gets its code at once.
 	Phone *Phone `json:"phone,omitzero"`
 	// A password for a program that can't ask for a code. It is shown once. It works without a second factor: have the
-	// person prove one before.
+	// user prove one before.
 	AppPassword *AppPassword `json:"app_password,omitzero"`
 	// Ten codes for the day when the phone is lost. They are shown once and replace the old set.
 	BackupCodes bool `json:"backup_codes,omitzero"`
@@ -94,9 +95,10 @@ type NewCredential struct {
 	RecoveryKey bool `json:"recovery_key,omitzero"`
 	// Your own id of a browser, for example a random cookie. The browser becomes trusted. Only a MAC of the id is kept.
 	Browser Secret `json:"browser,omitzero" minLength:"16" maxLength:"128" example:"6d1c0a55e1f94a3e8b5b1c3f"`
-	// For a device, an authenticator or a passkey: the token of the account's invitation. It takes the place of Step-Up.
+	// For a device, an authenticator or a passkey: the token of the account's invitation. It replaces Step-Up.
 	Invitation Secret `json:"invitation,omitzero" maxLength:"64"`
-	// For an authenticator: create the account too, if there is none. If the authenticator is refused, no account is created.
+	// For an authenticator: create the account too, if there is none. If the authenticator is rejected, no account is
+	// created.
 	CreateAccount bool `json:"create_account,omitzero"`
 }
 
@@ -108,12 +110,13 @@ type CredentialChange struct {
 	Position *int `json:"position,omitzero" minimum:"0" maximum:"10"`
 	// For a device: the version that its system has now.
 	SystemVersion string `json:"system_version,omitzero" maxLength:"128" example:"26.1"`
-	// For a device: whether somebody is signed in on it. Only the list shows it; trust doesn't change.
+	// For a device: whether someone is signed in on it. Only the list shows it; trust doesn't change.
 	SignedIn *bool `json:"signed_in,omitzero"`
 	// For a device or a passkey: it is lost or erased. Its trust ends on all nodes. From feature level 8 on, a loss
 	// also revokes all app passwords, a pending recovery, and all proofs and sessions but those of Step-Up.
 	State string `json:"state,omitzero" enum:"lost,erased"`
-	// For a device: its new push. Empty: it has none any more. Nobody is told, and no proof ends. Needs feature level 5.
+	// For a device: its new push subscription. Empty: it has none any more. Nobody is notified, and no proof is
+	// revoked. Needs feature level 5.
 	Push *string `json:"push,omitzero" maxLength:"4096"`
 }
 
@@ -126,8 +129,8 @@ const MaxPush = 4096
 // Device is a device, as it describes itself.
 type Device struct {
 	// Only in a ProtectionChange or a NewSignIn: the id of a trusted device. In a NewSignIn, it is the device on which the
-	// person signs in. That device isn't told, and its codes don't count. So take the id from your own session of the
-	// person, never from what the device or browser sends. A password reset on a device needs it.
+	// user signs in. That device isn't notified, and its codes don't count. So take the id from your own session of the
+	// user, never from what the device or browser sends. A password reset on a device needs it.
 	ID string `json:"id,omitzero" maxLength:"64"`
 	// For example computer or phone. Sign-ins show it; a credential doesn't keep it.
 	Kind          string `json:"kind,omitzero" maxLength:"128" example:"computer"`
@@ -142,7 +145,7 @@ type Device struct {
 	// How front-ends reach the device, such as a sealed Web Push subscription; at most 4096 bytes. Nodes don't look into it, and show
 	// it only to verifiers and enrollers. It isn't kept below feature level 5.
 	Push string `json:"push,omitzero" maxLength:"4096"`
-	// The device has a push. A device of the platform web rings only then.
+	// The device has a push subscription. A device of the platform web needs one for push notifications.
 	HasPush bool `json:"has_push,omitzero" readOnly:"true"`
 	// The key has never been stored without a lock that verifies the owner, such as a passkey's. Say so when you add the device: it
 	// can't be changed. It isn't kept below feature level 5.
@@ -153,7 +156,7 @@ type Device struct {
 	Certificate []byte `json:"certificate,omitzero" readOnly:"true"`
 	// The device gets codes: its system is not below the minimum of the tenant's policy.
 	ShowsCodes bool `json:"shows_codes,omitzero" readOnly:"true"`
-	// Whether somebody is signed in on the device. Absent if nobody said so.
+	// Whether someone is signed in on the device. Absent if nobody said so.
 	SignedIn *bool `json:"signed_in,omitzero" readOnly:"true"`
 	// Since when signed_in is true or false.
 	SignedInAt time.Time `json:"signed_in_at,omitzero" readOnly:"true"`
@@ -204,7 +207,7 @@ type AppPassword struct {
 	Service string `json:"service,omitzero" maxLength:"64" example:"imap"`
 	// The only network from which it works, as CIDR. Absent: all.
 	Network string `json:"network,omitzero" maxLength:"64" example:"192.0.2.0/24"`
-	// Only in requests: from then on it no longer works. Absent: it doesn't end by itself.
+	// Only in requests: from then on it no longer works. Absent: it never expires.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	// The address from which it was last used.
 	UsedFrom string `json:"used_from,omitzero" readOnly:"true"`
@@ -224,7 +227,7 @@ type Binding struct {
 	Format uint32 `json:"format,omitzero" example:"1"`
 }
 
-// Issued has what was made for the person or the device. Deliver it, and never log it.
+// Issued contains what was generated for the user or the device. Deliver it, and never log it.
 type Issued struct {
 	// The id of the new credential.
 	Credential string `json:"credential,omitzero" example:"x9d3hf6kq2wv7ran"`
@@ -241,7 +244,7 @@ type Issued struct {
 	// The recovery key of two-step verification, shown once.
 	RecoveryKey Secret `json:"recovery_key,omitzero" example:"0123-4567-89AB-CDEF-GHJK-MNPQ-RSCT"`
 	// For the browser: keep it in a cookie that scripts can't read. It replaces the browser's last token, which works for
-	// one more minute. If an older token comes, two browsers have it, and the trust ends.
+	// one more minute. If an older token comes, two browsers have it, and the trust is revoked.
 	BrowserToken Secret `json:"browser_token,omitzero"`
 	// Redeem it once, to reset a password or to complete a recovery.
 	Grant Secret `json:"grant,omitzero"`
@@ -251,7 +254,7 @@ type Issued struct {
 	EarlierSettings Secret `json:"earlier_settings,omitzero"`
 	// The token of an invitation, shown once.
 	Invitation Secret `json:"invitation,omitzero"`
-	// When the browser's trust, the grant, the link token or the invitation ends.
+	// When the browser's trust, the grant, the link token or the invitation expires.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 }
 
@@ -267,7 +270,7 @@ type Confirmation struct {
 
 // Removal says why a credential is removed.
 type Removal struct {
-	// signed_out: the person signed out of the device or browser completely. For a browser, the id in the path can then
+	// signed_out: the user signed out of the device or browser completely. For a browser, the id in the path can then
 	// be your own id of the browser, and it is no error if the browser was not trusted. Default: removed.
 	Reason string `json:"reason,omitzero" enum:"removed,signed_out"`
 }

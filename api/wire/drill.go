@@ -13,9 +13,9 @@ type DisasterRecovery struct {
 	ProvedAt time.Time `json:"proved_at,omitzero"`
 	// When that drill stops counting. Absent unless the verdict is proved.
 	NextDrillBy time.Time `json:"next_drill_by,omitzero"`
-	// Why it isn't proved, for people.
+	// Why it isn't proved, as human-readable text.
 	Reason string `json:"reason,omitzero"`
-	// The next step, for people. Commands are in backticks.
+	// The next step, as human-readable text. Commands are in backticks.
 	Next string `json:"next,omitzero"`
 	// The newest known backup that needs no retired key. Absent if there is none.
 	Backup *KnownBackup `json:"backup,omitzero"`
@@ -59,7 +59,7 @@ type DataAtRisk struct {
 	Since time.Time `json:"since,omitzero"`
 	// Whether that backup is an operator's copy, so that nodes can't check that it still exists.
 	Unchecked bool `json:"unchecked,omitzero"`
-	// All of this in a sentence, for people.
+	// All of this in a sentence, as human-readable text.
 	Text string `json:"text"`
 }
 
@@ -104,7 +104,7 @@ type SafeHistory struct {
 	History []byte `json:"history"`
 }
 
-// RecoveryRecipient is the safe's public key for which nodes on the image make the recovery keys of their disks.
+// RecoveryRecipient is the safe's public key for which nodes on the image generate the recovery keys of their disks.
 type RecoveryRecipient struct {
 	// With the safe's signatures, as CBOR.
 	Recipient []byte `json:"recipient" maxLength:"512"`

@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// History has an account's latest admissions and refusals. They are the rows of the auditor's report.
+// History lists an account's latest accepted and rejected sign-ins. They are the rows of the auditor's report.
 type History struct {
 	// The newest first. They cover the last seven days, and go back at least as far as the account's attempts.
 	// Consecutive equal refusals of one day share a row, and so do uses of an app password.
@@ -10,7 +10,7 @@ type History struct {
 	// The sign-ins of the last seven days that were denied on a trusted device, the newest first. Later sign-ins don't
 	// displace them.
 	Denials []PastSignIn `json:"denials,omitzero"`
-	// The node couldn't read all of the log that it needed, so both lists may lack rows.
+	// The node couldn't read all of the log that it needed, so both lists may be missing rows.
 	Incomplete bool `json:"incomplete,omitzero"`
 	// There were too many accepted sign-ins in the last seven days: the oldest are missing, or lack their place and
 	// browser. Refusals never cause this.
@@ -45,20 +45,20 @@ type Warning struct {
 type Requester struct {
 	// The client or operator whose key was used.
 	Client string `json:"client" example:"helpdesk/desk"`
-	// The login of the user at the help desk, as the desk has claimed it.
+	// The login of the user at the help desk, as the help desk has claimed it.
 	Staff string `json:"staff,omitzero" example:"hal"`
 }
 
-// PastSignIn is one admission or refusal. A field is absent if the log doesn't have it.
+// PastSignIn is one accepted or rejected sign-in. A field is absent if the log doesn't have it.
 type PastSignIn struct {
 	At time.Time `json:"at"`
 	// waived: admitted without a second factor.
 	Result string `json:"result" enum:"admitted,waived,refused"`
-	// Why it was refused, as in the auditor's spreadsheet. A denial on a device has denied, not-me or mistake.
+	// Why it was rejected, as in the auditor's spreadsheet. A denial on a device has denied, not-me or mistake.
 	Reason string `json:"reason,omitzero" example:"spent"`
-	// The access rule that has refused.
+	// The access rule that denied it.
 	Rule string `json:"rule,omitzero" example:"admins"`
-	// What the person signed in to, as the client has named it.
+	// What the user signed in to, as the client has named it.
 	Application string `json:"application,omitzero" example:"vpn"`
 	// The kind of proof, as in the auditor's spreadsheet.
 	Factor string `json:"factor,omitzero" example:"sms"`

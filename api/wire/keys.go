@@ -11,7 +11,7 @@ type Keys struct {
 	List []Key `json:"list"`
 	// Absent until all keys have been rotated once.
 	Rotation *Rotation `json:"rotation,omitzero"`
-	// The roots that rotations have made, and that haven't ended, oldest first.
+	// The roots that rotations have created, and that haven't been retired, oldest first.
 	Roots []SignedRoot `json:"roots,omitzero"`
 }
 
@@ -22,7 +22,7 @@ type Key struct {
 	// Absent for a key of the whole cluster.
 	Node    string `json:"node,omitzero" example:"n1"`
 	Version uint32 `json:"version"`
-	// An old version only opens or checks what was made with it.
+	// An old version only decrypts or verifies what was made with it.
 	State string `json:"state" enum:"active,next,old"`
 	// When it was made or approved. Absent if the cluster doesn't know.
 	Since time.Time `json:"since,omitzero"`
@@ -42,7 +42,7 @@ type Rotation struct {
 	ExposedCredentials int64 `json:"exposed_credentials"`
 }
 
-// SignedRoot is a new root of the cluster's authority. Take it only if the newest root that you trust names the safe, and has the same
+// SignedRoot is a new root of the cluster's CA. Take it only if the newest root that you trust names the safe, and has the same
 // common name and no higher version. The version is the serial number in the subject; without one it is 1.
 type SignedRoot struct {
 	// DER.

@@ -64,7 +64,7 @@ type LogQuery struct {
 	Pseudonym string `json:"pseudonym,omitzero" maxLength:"32"`
 	// The id of a credential, or the name of a key of the cluster.
 	Key string `json:"key,omitzero" maxLength:"512"`
-	// Only for acts of the cluster: the node, the tenant or the client (its SPIFFE ID) that was changed.
+	// Only for cluster operations: the node, the tenant or the client (its SPIFFE ID) that was changed.
 	Subject string `json:"subject,omitzero" maxLength:"512"`
 	// The SPIFFE ID of a client.
 	Actor     string `json:"actor,omitzero" maxLength:"512"`
@@ -146,7 +146,7 @@ type LogWitnesses struct {
 	Witnesses []LogWitness `json:"witnesses" maxItems:"16"`
 }
 
-// LogWitness is somebody outside the cluster who cosigns checkpoints (C2SP tlog-witness).
+// LogWitness is an external service that cosigns checkpoints (C2SP tlog-witness).
 type LogWitness struct {
 	// Its key, as C2SP signed-note writes it: Ed25519 (type 0x04) or P-256 (0x02). ML-DSA isn't supported.
 	Key string `json:"key" minLength:"1" maxLength:"512"`
@@ -161,7 +161,7 @@ type LogArchive struct {
 	Size int64 `json:"size" minimum:"1"`
 	// The root of the archived entries (RFC 6962). It has to be the log's own.
 	Root []byte `json:"root" maxLength:"64"`
-	// Where people find the archive.
+	// The location of the archive.
 	Where string `json:"where,omitzero" maxLength:"256"`
 	// Reports a run of an archiver, which lets nothing be pruned. The cluster warns if this auditor reports no other one within
 	// so many hours. 0: it expects none. An operator's report changes nothing, nor does the same report within 5 minutes.
@@ -190,7 +190,7 @@ type CosignedCheckpointQuery struct {
 // LogRemark is a text for auditors.
 type LogRemark struct {
 	Text string `json:"text" minLength:"1" maxLength:"128" example:"Maintenance of n2 begins"`
-	// Also ends the warning about the modules in software that hold the keys now, or have held them. The text is the reason. A later
-	// module warns again. Needs feature level 6.
+	// Also acknowledges the warning about the software modules that hold the keys now, or have held them. The text is
+	// the reason. A later module warns again. Needs feature level 6.
 	AcknowledgeSoftware bool `json:"acknowledge_software,omitzero"`
 }

@@ -8,22 +8,22 @@ import (
 
 // NewInvitation invites the owner of an account to add a first credential.
 type NewInvitation struct {
-	// When it ends, at most 30 days from now. Default: in 7 days.
+	// When it expires, at most 30 days from now. Default: in 7 days.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	// Reserve the invitation mail with this number, counted from 1 for the account's person. If it isn't the next
+	// Reserve the invitation email with this number, counted from 1 for the account's user. If it isn't the next
 	// number, the request fails with the problem type exists, and nothing changes. So if several senders ask, only one
 	// gets the token.
 	Mail int `json:"mail,omitzero" minimum:"0" maximum:"100"`
-	// Make no invitation, but release the reservation of the mail, because it wasn't sent. The invitation with this
-	// expires_at ends.
+	// Issue no invitation, but release the reservation of the email, because it wasn't sent. The invitation with this
+	// expires_at is revoked.
 	Unsent bool `json:"unsent,omitzero"`
 }
 
 // Invitation is an invitation that wasn't used yet, without its token.
 type Invitation struct {
-	// Officers have made it, with a reset.
+	// Officers issued it, with a reset.
 	Reset bool `json:"reset,omitzero"`
-	// Officers have made it, and have ended no credential.
+	// Officers issued it, and revoked no credential.
 	Additional bool `json:"additional,omitzero"`
 	// From when it works.
 	ReadyAt   time.Time `json:"ready_at"`
@@ -44,20 +44,20 @@ func FingerprintInvitation(token Secret) string {
 type Resets struct {
 	// Required, except with link.
 	Accounts []Reset `json:"accounts,omitzero" minItems:"1" maxItems:"50"`
-	// Link accounts to their people's ids in the directory. Send it instead of accounts. In a tenant that isn't
+	// Link accounts to their users' ids in the directory. Send it instead of accounts. In a tenant that isn't
 	// managed, operators sign it. It needs feature level 5.
 	Link *Links `json:"link,omitzero"`
-	// Only end the locks. No credential ends, and no invitation is made.
+	// Only unlock the accounts. No credential is revoked, and no invitation is issued.
 	Unlock bool `json:"unlock,omitzero"`
 	// Only lift the suspension of each account, or of its named credentials. That of the directory stays. It needs feature level 5.
 	Resume bool `json:"resume,omitzero"`
-	// Only make an invitation, which adds a credential. None ends. It needs feature level 5.
+	// Only issue an invitation, which adds a credential. None is revoked. It needs feature level 5.
 	Invite bool `json:"invite,omitzero"`
 	// Only give each account a temporary pass, which works for so many hours after the wait of a reset. It needs feature level 5.
 	PassHours int `json:"pass_hours,omitzero" minimum:"0" maximum:"168"`
 }
 
-// Reset is one account of an act of officers.
+// Reset is one account in an operation that officers approve.
 type Reset struct {
 	Account string `json:"account" minLength:"1" maxLength:"128" example:"alice"`
 	// The ids of the credentials that end. Default: all. With resume: those whose suspension is lifted. Default: the account's.
@@ -117,7 +117,7 @@ type AccountQuery struct {
 	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving,waived,exposed,warned"`
 	// Only accounts that weren't used since this time.
 	UnusedSince time.Time `json:"unused_since,omitzero"`
-	// Only accounts with this name, or whose person has this login. Upper and lower case are the same.
+	// Only accounts with this name, or whose user has this login. The match is case-insensitive.
 	Login string `json:"login,omitzero" maxLength:"128" example:"ann.archer"`
 	// The next of the page before.
 	After string `json:"after,omitzero" maxLength:"128"`
@@ -147,9 +147,9 @@ type Accounts struct {
 
 // Activity counts entries of the log for one tenant. Guesses at names without an account count too.
 type Activity struct {
-	// Codes, passkeys and app passwords that were refused. The same wrong code, sent again and again, counts once.
+	// Codes, passkeys and app passwords that were rejected. The same wrong code, sent again and again, counts once.
 	Failures int64 `json:"failures"`
-	// Accounts that refused an attempt because they were locked.
+	// Accounts that rejected an attempt because they were locked.
 	Locks int64 `json:"locks"`
 	// Resets by officers.
 	Resets int64 `json:"resets"`
@@ -172,14 +172,14 @@ type AccountRow struct {
 	Warning *Warning `json:"warning,omitzero"`
 	// When its invitation expires. Absent: it has none.
 	InvitedUntil time.Time `json:"invited_until,omitzero"`
-	// When a leaver's account is erased.
+	// When an offboarded user's account is erased.
 	ErasedAt time.Time `json:"erased_at,omitzero"`
 	// From when the account can be removed without its owner, for 14 days. Absent: nobody has asked for that.
 	RemovableAt time.Time `json:"removable_at,omitzero"`
 	// The account has a factor, or had one. An enroller can neither invite its owner nor give it an id, unless
 	// no factor is left and the policy has open_enrolment.
 	HadFactor bool `json:"had_factor,omitzero"`
-	// Absent if the account has no person's id.
+	// Absent if the account has no directory id.
 	Person *Person `json:"person,omitzero"`
 	// Only with a person.
 	Directory *DirectoryState `json:"directory,omitzero"`
@@ -189,7 +189,8 @@ type AccountRow struct {
 	Exposed []string `json:"exposed,omitzero"`
 	// Only if the query asks for them: the labels that its authenticators were added with, such as the serial number of a key fob.
 	Labels []string `json:"labels,omitzero"`
-	// What enrol_accounts of the policy calls it. Only if it has a person's id, has never had a factor, and was never reset.
+	// What enrol_accounts of the policy calls it. Only if it has a directory id, has never had a factor, and was never
+	// reset.
 	WaiverID string `json:"waiver_id,omitzero" example:"q3Zr8xKd"`
 	// Absent: it needs a second factor everywhere.
 	Waiver *Waiver `json:"waiver,omitzero"`
@@ -210,11 +211,11 @@ type Attempt struct {
 	At time.Time `json:"at"`
 	// The operation of the log entry.
 	Operation string `json:"operation" example:"verify"`
-	// The true outcome, also where the front-end was told "wrong".
+	// The true outcome, also where the front-end received "wrong".
 	Outcome string `json:"outcome" example:"spent"`
-	// Why a passkey was refused, such as an origin that the policy doesn't have.
+	// Why a passkey was rejected, such as an origin that the policy doesn't have.
 	Reason string `json:"reason,omitzero"`
-	// What the person signed in to, as the client has named it.
+	// What the user signed in to, as the client has named it.
 	Service string `json:"service,omitzero" example:"vpn"`
 	// About where the sign-in came from, while the cluster remembers it or its session.
 	Place string `json:"place,omitzero" example:"Zürich, Switzerland"`

@@ -60,17 +60,17 @@ const (
 // Notice tells the front-end what happened to an account. It is the body of a webhook, and the data of a server-sent
 // event. A webhook can come twice: ignore a webhook-id that you have seen.
 type Notice struct {
-	// sign_in.begun, allowed, denied, accepted, cancelled; sign_in.not_me: somebody else knows the password.
+	// sign_in.begun, allowed, denied, accepted, cancelled; sign_in.not_me: someone else knows the password.
 	// sign_in.wrong_codes: five different wrong codes in 24 hours, each with Password-Verified; sent at most hourly.
-	// credential.added, removed, lost; credential.copied: two browsers had one token, and its trust has ended, or
+	// credential.added, removed, lost; credential.copied: two browsers had one token, and its trust was revoked, or
 	// the counter of a passkey fell; credential.used: the recovery key or a backup code was used. protection.on, off.
 	// keys_only.on, off. password.changed, reset. recovery.started,
-	// shortened, granted, cancelled, completed. removal.started, cancelled: somebody who didn't prove to be the owner
-	// wants to remove the account or its last credential. suspension.started, lifted: of the credential, or without
-	// one of the whole account. account.managed: officers can reset the account from ready_at on. account.deleted: a
-	// managed account is suspended, and is erased at ready_at. reset.started, cancelled. pass.issued, used, cancelled: a temporary
-	// pass. invitation.issued, cancelled: officers let somebody add a credential. credential.confirmed: the first code of an unused
-	// authenticator was right. New types can be added.
+	// shortened, granted, cancelled, completed. removal.started, cancelled: someone who hasn't authenticated as the
+	// owner wants to remove the account or its last credential. suspension.started, lifted: of the credential, or
+	// without one of the whole account. account.managed: officers can reset the account from ready_at on.
+	// account.deleted: a managed account is suspended, and is erased at ready_at. reset.started, cancelled.
+	// pass.issued, used, cancelled: a temporary pass. invitation.issued, cancelled: officers let someone add a
+	// credential. credential.confirmed: the first code of an unused authenticator was right. New types can be added.
 	Type      string     `json:"type" example:"sign_in.begun"`
 	Timestamp time.Time  `json:"timestamp"`
 	Data      NoticeData `json:"data"`
@@ -89,10 +89,10 @@ type NoticeData struct {
 	Kind string `json:"kind,omitzero" enum:"device,authenticator,phone,browser,app_password,recovery_key,backup_codes,passkey"`
 	// The name of the credential.
 	Name string `json:"name,omitzero"`
-	// For credential.added and removed: the authenticator has had no right code, so it is no factor. If it gets one, credential.confirmed
-	// follows. This field and the next four are absent below feature level 5.
+	// For credential.added and removed: the authenticator has had no correct code, so it isn't a factor. If it gets
+	// one, credential.confirmed follows. This field and the next four are absent below feature level 5.
 	Unused bool `json:"unused,omitzero"`
-	// For credential.added and confirmed: a person has set up a passkey, a device or an authenticator, and had no factor before.
+	// For credential.added and confirmed: a user has set up a passkey, a device or an authenticator, and had no factor before.
 	First bool `json:"first,omitzero"`
 	// For credential.added: the first backup codes or the first passkey, added in the sign-in that first proved that factor.
 	WithFirst bool `json:"with_first,omitzero"`
@@ -103,12 +103,12 @@ type NoticeData struct {
 	// Devices sign their decisions over it.
 	Nonce   []byte `json:"nonce,omitzero"`
 	Purpose string `json:"purpose,omitzero" enum:"device,browser,change,password_reset,legacy"`
-	// The device on which somebody signs in, or that was added or removed.
+	// The device on which someone signs in, or that was added or removed.
 	Device *Device `json:"device,omitzero"`
 	Place  *Place  `json:"place,omitzero"`
-	// What somebody signs in to.
+	// What someone signs in to.
 	Service string `json:"service,omitzero" example:"Wiki"`
-	// The ids of the devices to tell. Empty: tell none. Then only your message reaches the person.
+	// The ids of the devices to notify. Empty: notify none. Then only your message reaches the user.
 	Devices []string `json:"devices,omitzero"`
 	// The ids of the phones that the gateway tells.
 	Phones []string `json:"phones,omitzero"`
@@ -119,15 +119,15 @@ type NoticeData struct {
 	Mode string `json:"mode,omitzero" enum:"two_factor,two_step"`
 	// When the recovery can be completed, or the account can be removed.
 	ReadyAt time.Time `json:"ready_at,omitzero"`
-	// When the sign-in, the recovery or the link token ends.
+	// When the sign-in, the recovery or the link token expires.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	// Put it into a link in your message to the person, at an address that you know, such as that of their mail. For
+	// Put it into a link in your message to the user, at an address that you know, such as their email address. For
 	// protection.on, it turns protection off again, once. For removal.started, reset.started, pass.issued, invitation.issued
 	// and recoveries, it is the token of a veto. Only webhooks have it.
 	LinkToken Secret `json:"link_token,omitzero"`
 }
 
-// Message asks the gateway to send a text message or to make a call. It is the body of a webhook.
+// Message asks the gateway to send an SMS or to make a call. It is the body of a webhook.
 type Message struct {
 	// code.send: with a code. text.send: without one.
 	Type      string      `json:"type" enum:"code.send,text.send"`
@@ -147,17 +147,17 @@ type MessageData struct {
 	Text Secret `json:"text,omitzero"`
 	// For voice: the digits, with spaces between them, to read aloud.
 	Digits Secret `json:"digits,omitzero" example:"3 9 2 8 8 6"`
-	// For text.send: the notice that it tells the person about.
+	// For text.send: the notice that it tells the user about.
 	About string `json:"about,omitzero" example:"recovery.started"`
 	// Don't send it later than this.
 	ExpiresAt time.Time `json:"expires_at"`
-	// For code.send: the language in which the person has asked, as a BCP 47 tag, if the front-end has named one.
+	// For code.send: the language in which the user has asked, as a BCP 47 tag, if the front-end has named one.
 	Language string `json:"language,omitzero" example:"de"`
 	// For text: what the text is made of.
 	Parts *MessageParts `json:"parts,omitzero"`
 }
 
-// MessageParts lets a gateway write a text message in its own words.
+// MessageParts lets a gateway write an SMS in its own words.
 type MessageParts struct {
 	// For code.send: the code.
 	Code Secret `json:"code,omitzero" example:"392886"`

@@ -19,8 +19,8 @@ type PasskeyRequest struct {
 	Change *PasskeyChange `json:"change,omitzero"`
 	// The token of an invitation. The sign-in begins only if the token works, and doesn't use it up.
 	Invitation Secret `json:"invitation,omitzero" maxLength:"64"`
-	// The origin of your page. Only an answer from there counts, and the challenge covers it. Default: any that the policy lists. It needs
-	// feature level 6.
+	// The origin of your page. Only a response from there counts, and the challenge covers it. Default: any that the
+	// policy lists. It needs feature level 6.
 	Origin string `json:"origin,omitzero" maxLength:"128"`
 }
 
@@ -43,7 +43,7 @@ type PasskeyChange struct {
 	Response string `json:"response,omitzero" maxLength:"32768"`
 }
 
-// PasskeyOptions are for the browser. Compute the challenge yourself, and refuse options that have another one.
+// PasskeyOptions are for the browser. Compute the challenge yourself, and reject options that have another one.
 type PasskeyOptions struct {
 	Tenant string `json:"tenant" example:"acme"`
 	// The name under which the account is stored. Only the policy fold_names makes it differ from the one that you sent.
@@ -52,7 +52,7 @@ type PasskeyOptions struct {
 	Serial string `json:"serial" example:"0b51a5f1d0d04c5c9c1d3b8f2a6e7c44"`
 	// The tenant's policy requires passkeys: codes only finish sign-ins with the purpose change.
 	Required bool `json:"required,omitzero"`
-	// For PublicKeyCredential.parseRequestOptionsFromJSON. A name without a passkey gets made-up ids.
+	// For PublicKeyCredential.parseRequestOptionsFromJSON. A name without a passkey gets decoy ids.
 	Get PasskeyGet `json:"get"`
 	// With the purpose change: for PublicKeyCredential.parseCreationOptionsFromJSON.
 	Create *PasskeyCreate `json:"create,omitzero"`
@@ -89,7 +89,7 @@ type PasskeyDescriptor struct {
 	Transports []string `json:"transports,omitzero" enum:"usb,nfc,ble,smart-card,hybrid,internal"`
 }
 
-// PasskeyEntity is the relying party or the user. You can replace the names with those that people know.
+// PasskeyEntity is the relying party or the user. You can replace the names with those that users know.
 type PasskeyEntity struct {
 	ID          string `json:"id"`
 	Name        string `json:"name"`
@@ -147,7 +147,7 @@ type PasskeyPolicy struct {
 	Required bool `json:"required,omitzero"`
 	// A passkey must ask for a PIN or a fingerprint.
 	UserVerification bool `json:"user_verification,omitzero"`
-	// Passkeys that can be synced are refused.
+	// Passkeys that can be synced are rejected.
 	DeviceBound bool `json:"device_bound,omitzero"`
 	// A sign-in can name its origin. Absent below feature level 6.
 	BindsOrigin bool `json:"binds_origin,omitzero"`
@@ -212,8 +212,8 @@ func (c *PasskeyChange) Subject() (string, error) {
 	return hex.EncodeToString(sum[:]), err
 }
 
-// PasskeyChallenge computes the challenge of a sign-in from the request that began it, and the id and the serial in the answer.
-// A browser doesn't show what a passkey signs. So compare it with the options: otherwise one node could have the person
+// PasskeyChallenge computes the challenge of a sign-in from the request that began it, and the id and the serial in the response.
+// A browser doesn't show what a passkey signs. So compare it with the options: otherwise one node could have the user
 // sign something else. testdata/passkey-challenge.json has examples.
 func PasskeyChallenge(tenant, account, signIn string, begun *NewSignIn, serial string) (challenge []byte, err error) {
 	if begun.Passkey == nil {

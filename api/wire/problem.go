@@ -14,7 +14,7 @@ const (
 	EffectUnknown = "unknown" // it may have been done; repeat it with the same Idempotency-Key
 )
 
-// Problem is the answer to a request that can't be done (RFC 9457). The client returns it as an error.
+// Problem is the response to a request that can't be done (RFC 9457). The client returns it as an error.
 type Problem struct {
 	// Doesn't change. Use it to decide what to do.
 	Type   string `json:"type" example:"urn:strongroom:problem:not-found"`
@@ -22,7 +22,7 @@ type Problem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail,omitzero"`
 	// none: nothing was done; repeat the request on any node. unknown: it may have been done; repeat it with the same
-	// Idempotency-Key. Absent: nothing was done, and the same request gets the same answer.
+	// Idempotency-Key. Absent: nothing was done, and the same request gets the same response.
 	Effect string `json:"effect,omitzero" enum:"none,unknown"`
 	// The wrong fields. Their values are not repeated.
 	Errors []FieldError `json:"errors,omitzero"`

@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// Proposal is an act that operators decide about. Nothing happens before enough of them have signed its text.
+// Proposal is a privileged operation for operators to approve. Nothing happens before enough of them have signed its text.
 type Proposal struct {
 	ID string `json:"id" example:"k3x7vq2m9d4tb8ws"`
 	// The text that operators sign: `ssh-keygen -Y sign -n strongroom-act-v1`.
@@ -14,9 +14,10 @@ type Proposal struct {
 	OpenedAt   time.Time `json:"opened_at,omitzero"`
 	ExpiresAt  time.Time `json:"expires_at,omitzero"`
 	State      string    `json:"state" enum:"open,done,rejected,withdrawn,expired,failed"`
-	// The account of the person at the help desk, as the desk claims. It isn't signed.
+	// The account of the user at the help desk, as the help desk claims. It isn't signed.
 	RequestedBy string `json:"requested_by,omitzero" example:"hal"`
-	// The act, if it is one of officers and has no link. The accounts have the names under which they are stored.
+	// The operation, if officers approve it and it has no link. The accounts have the names under which they are
+	// stored.
 	Resets *Resets `json:"resets,omitzero"`
 	// Why it failed.
 	Outcome string `json:"outcome,omitzero" example:"conflict"`
@@ -24,18 +25,18 @@ type Proposal struct {
 	Needed     int      `json:"needed"`
 	ApprovedBy []string `json:"approved_by,omitzero"`
 	RejectedBy []string `json:"rejected_by,omitzero"`
-	// The signatures of those in approved_by, in that order, for ssh-keygen -Y verify. A list of proposals lacks them.
+	// The signatures of those in approved_by, in that order, for ssh-keygen -Y verify. A list of proposals omits them.
 	Signatures []string `json:"signatures,omitzero"`
 	// The TPM of the joining node has signed which image the node has booted. `strongroom proposal show` verifies that.
 	BootProof []byte `json:"boot_proof,omitzero"`
-	// After a part of a list of links was sent: its accounts that lack the id. They are gone, or have another id than the link
-	// replaces, or another account has theirs.
+	// After a part of a list of links was sent: its accounts that are missing the id. They are gone, or have another id
+	// than the link replaces, or another account has theirs.
 	Unlinked []string `json:"unlinked,omitzero"`
 	// The secret of a new webhook. It is shown once, to the operator who proposes it.
 	Secret Secret `json:"secret,omitzero"`
 }
 
-// Proposals are those that are open, and those that ended in the last 30 days.
+// Proposals are those that are open, and those that closed in the last 30 days.
 type Proposals struct {
 	Proposals []Proposal `json:"proposals"`
 }
@@ -47,13 +48,13 @@ type Ballot struct {
 	Signature string `json:"signature" maxLength:"4096"`
 }
 
-// Roster is the operators, and how many of them must approve an act.
+// Roster is the operators, and how many of them must approve a proposal.
 type Roster struct {
 	Operators []Operator `json:"operators" minItems:"1" maxItems:"9"`
 	Approvals int        `json:"approvals" minimum:"1" maximum:"8"`
 }
 
-// Operator is a person who can sign acts.
+// Operator is an administrator who can sign proposals.
 type Operator struct {
 	Name string `json:"name" minLength:"1" maxLength:"64" example:"alice"`
 	// An SSH public key: Ed25519 or P-256, also of a FIDO key.

@@ -17,10 +17,10 @@ const (
 	SessionDesk    = "desk"
 )
 
-// AllSessions takes the place of an id, to end all sessions of an account.
+// AllSessions replaces an id, to end all sessions of an account.
 const AllSessions = "all"
 
-// NewSession ties a sign-in to a key that only the person's browser keeps. The accepted proof then opens the sessions, and the sign-in
+// NewSession ties a sign-in to a key that only the user's browser keeps. The accepted proof then opens the sessions, and the sign-in
 // is a step-up only with that key's signature. api/REFERENCE.md has the signed bytes.
 type NewSession struct {
 	// A new Ed25519 public key, 32 bytes.
@@ -42,16 +42,16 @@ type SessionUse struct {
 	Continues string `json:"continues,omitzero" maxLength:"64"`
 }
 
-// Session is an accepted proof that the holder of a key can go on using.
+// Session is an accepted proof that the holder of a key can keep using.
 type Session struct {
 	// A session that was continued is listed once for each key, with the same id.
 	ID    string `json:"id" example:"9c1f6e0b7a5d4c3e8f2a1b0c9d8e7f60"`
 	KeyID string `json:"key_id" example:"9c1f6e0b7a5d4c3e8f2a1b0c9d8e7f60"`
 	Kind  string `json:"kind" enum:"sso,prompt,account,desk"`
-	// How the person proved it. new_passkey: one that still counts as a code. New values can be added.
+	// The authentication method. new_passkey: one that still counts as a code. New values can be added.
 	Method     string `json:"method" enum:"passkey,new_passkey,otp,sms,tel,backup_code,browser,device,waived"`
 	Credential string `json:"credential" example:"c4tq7m2zyh5wn8kd"`
-	// The index of the proof's entry in the key-usage log.
+	// The index of the proof's entry in the audit log.
 	Entry        int64     `json:"entry" example:"4711"`
 	BegunAt      time.Time `json:"begun_at"`
 	ExpiresAt    time.Time `json:"expires_at"`
@@ -67,14 +67,14 @@ type TokenRequest struct {
 	Grant TokenGrant `json:"grant"`
 	// The code_verifier of PKCE, if the grant has a challenge.
 	Verifier Secret `json:"verifier,omitzero" maxLength:"512"`
-	// The application, as people know it.
+	// The application, as users know it.
 	Service string `json:"service,omitzero" maxLength:"128" example:"Wiki"`
 	// Only ask whether the grant's token still counts, as for userinfo. Nothing is spent or logged.
 	Confirm bool `json:"confirm,omitzero"`
-	// Lets auditors check the token. It is ignored below feature level 7, and nodes before release 1.9 refuse the field.
+	// Lets auditors check the token. It is ignored below feature level 7, and nodes before release 1.9 reject the field.
 	Statement *TokenStatement `json:"statement,omitzero"`
 	// The client takes back-channel logouts. The token's sid must then be the session's id, a dot and the grant's id.
-	// It is ignored below feature level 8, and nodes up to release 1.9 refuse the field.
+	// It is ignored below feature level 8, and nodes up to release 1.9 reject the field.
 	BackChannelLogout bool `json:"backchannel_logout,omitzero"`
 }
 

@@ -28,12 +28,12 @@ type NewSignIn struct {
 	// change that needs a fresh second factor. password_reset: to set a new password. legacy: for software that can't
 	// show a code field. Default: device.
 	Purpose string `json:"purpose,omitzero" enum:"device,browser,change,password_reset,legacy"`
-	// The device or browser on which the person signs in.
+	// The device or browser on which the user signs in.
 	Device *Device `json:"device,omitzero"`
-	// What the person signs in to, for their devices to show. Default for the purpose legacy: the name in device. It isn't kept below
+	// What the user signs in to, for their devices to show. Default for the purpose legacy: the name in device. It isn't kept below
 	// feature level 5.
 	Service string `json:"service,omitzero" maxLength:"128" example:"Wiki"`
-	// The IP address of the person. Only the approximate place is kept.
+	// The IP address of the user. Only the approximate place is kept.
 	Address string `json:"address,omitzero" maxLength:"45" example:"203.0.113.7"`
 	// The device is trusted already, and signed your challenge. Then no code is needed.
 	Signed *Signed `json:"signed,omitzero"`
@@ -51,10 +51,10 @@ type NewSignIn struct {
 type SignIn struct {
 	// Absent if the state is trusted: then nothing is left to wait for.
 	ID string `json:"id,omitzero" example:"mfzgk5dfon2gs3th"`
-	// trusted: the device or browser proved that it is trusted. Let the person in, unless renamed is set.
+	// trusted: the device or browser proved that it is trusted. Let the user in, unless renamed is set.
 	// open: waits for a code. allowed: a device
-	// allowed it, and shows the code; the person still has to type it. finished: another request sent the right code; don't
-	// let in the person who waits here. denied, expired, cancelled: over.
+	// allowed it, and shows the code; the user still has to type it. finished: another request sent the correct code; don't
+	// let in the user who waits here. denied, expired, cancelled: over.
 	State   string `json:"state" enum:"trusted,open,allowed,finished,denied,expired,cancelled"`
 	Purpose string `json:"purpose" enum:"device,browser,change,password_reset,legacy"`
 	// off: neither two-factor protection nor two-step verification is on. The account can still have devices and
@@ -62,15 +62,15 @@ type SignIn struct {
 	Protection string `json:"protection" enum:"off,pending,two_factor,two_step"`
 	// Devices sign their decisions over it.
 	Nonce []byte `json:"nonce,omitzero"`
-	// The device or browser on which the person signs in.
+	// The device or browser on which the user signs in.
 	Device *Device `json:"device,omitzero"`
 	Place  *Place  `json:"place,omitzero"`
-	// What the person signs in to.
+	// What the user signs in to.
 	Service string `json:"service,omitzero" example:"Wiki"`
 	// The account has trusted devices. They ask their owner, and show codes. An authenticator is none, so offer the field for
 	// the code in any case. Always false if the state is trusted.
 	Devices bool `json:"devices"`
-	// A trusted device was told to ask its owner. If the account has some and this is absent, tell the person to open one: Allow
+	// A trusted device was told to ask its owner. If the account has some and this is absent, tell the user to open one: Allow
 	// still works, and so does the code in its settings.
 	Asked bool `json:"asked,omitzero"`
 	// All the trusted devices are web apps without a push. They may have been deleted long ago, so offer a phone as if there were none.
@@ -85,7 +85,7 @@ type SignIn struct {
 	// When the sign-in and its codes end.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	EndedAt   time.Time `json:"ended_at,omitzero"`
-	// Why the owner denied it. not_me: somebody else knows the password.
+	// Why the owner denied it. not_me: someone else knows the password.
 	Reason string `json:"reason,omitzero" enum:"not_me,mistake"`
 	// If the state is trusted: what the proof is worth.
 	Assurance string `json:"assurance,omitzero" enum:"password,two_step,two_factor"`
@@ -95,20 +95,20 @@ type SignIn struct {
 	Credential string `json:"credential,omitzero"`
 	// If the state is trusted: the browser's next token.
 	Issued *Issued `json:"issued,omitzero"`
-	// If the state is trusted or finished: the proof is right, but the account's name is no longer its person's. Refuse
-	// the sign-in unless you have found the account by the person's id.
+	// If the state is trusted or finished: the proof is right, but the account's name is no longer its user's. Reject
+	// the sign-in unless you have found the account by the user's directory id.
 	Renamed bool `json:"renamed,omitzero"`
 	// If the state is trusted or finished.
 	Proof *Proof `json:"proof,omitzero"`
 	// If you asked for them, and the sign-in is open.
 	Passkey *PasskeyOptions `json:"passkey,omitzero"`
-	// The index of the entry in the key-usage log, if something was done.
+	// The index of the entry in the audit log, if something was done.
 	Entry int64 `json:"entry,omitzero" example:"4709"`
 }
 
 // SignInQuery waits for a sign-in to change.
 type SignInQuery struct {
-	// Hold the answer for up to this many seconds, until the state is no longer was.
+	// Hold the response for up to this many seconds, until the state is no longer was.
 	Wait int `json:"wait,omitzero" minimum:"0" maximum:"30" example:"30"`
 	// The state that you know. Default: open.
 	Was string `json:"was,omitzero" enum:"open,allowed"`
@@ -121,11 +121,11 @@ type Place struct {
 	Longitude float64 `json:"longitude" example:"8.5"`
 	// The radius. 0: only the label is known.
 	AccuracyKM int `json:"accuracy_km" example:"50"`
-	// Always true. Tell people so.
+	// Always true. Tell users so.
 	Approximate bool `json:"approximate"`
 }
 
-// PhoneChoice is a phone as shown to a person who has not proved who they are.
+// PhoneChoice is a phone as shown to a user who has not proved who they are.
 type PhoneChoice struct {
 	ID     string `json:"id" example:"k2v5qhxn7ayd3wcr"`
 	Masked string `json:"masked" example:"•••• •• 67"`
@@ -149,7 +149,7 @@ type Decision struct {
 	Signed *Signed `json:"signed,omitzero"`
 	// For a recovery: the code that was sent to a phone.
 	Code Secret `json:"code,omitzero" maxLength:"32" example:"392886"`
-	// For confirm: evidence that you checked yourself. password: the person knows the password. email: they answered a
+	// For confirm: evidence that you checked yourself. password: the user knows the password. email: they answered a
 	// message to an address that you knew before.
 	Vouched string `json:"vouched,omitzero" enum:"password,email"`
 }
@@ -169,7 +169,7 @@ const (
 type Recovery struct {
 	ID    string `json:"id" example:"mfzgk5dfon2gs3th"`
 	State string `json:"state" enum:"waiting,ready,completed,cancelled,withdrawn,expired"`
-	// The state in a sentence, for the person or the help desk.
+	// The state in a sentence, for the user or the help desk.
 	Explanation string `json:"explanation"`
 	// Devices sign their decisions over it.
 	Nonce     []byte    `json:"nonce"`

@@ -12,7 +12,7 @@ type Tenant struct {
 	Gateway *Webhook `json:"gateway,omitzero"`
 	// Notices that were dropped, because too many waited.
 	Lost uint64 `json:"lost"`
-	// All clients of the tenant are refused.
+	// All clients of the tenant are rejected.
 	Suspended bool `json:"suspended,omitzero"`
 	// Absent until this node has counted; ask again in a second.
 	Accounts *AccountCounts `json:"accounts,omitzero"`
@@ -26,8 +26,8 @@ type Tenants struct {
 // Webhook is a URL to which notices are posted, as Standard Webhooks specifies it.
 type Webhook struct {
 	URL string `json:"url" minLength:"1" maxLength:"512" example:"https://push.example.com/strongroom"`
-	// "whsec_" and 24 to 64 bytes in base64. If a request has none, the hardware makes one. Only the answer to that
-	// request shows it.
+	// "whsec_" and 24 to 64 bytes in base64. If a request has none, the hardware generates one. Only the response to
+	// that request shows it.
 	Secret Secret `json:"secret,omitzero" maxLength:"128"`
 	// Notices that wait.
 	Waiting int `json:"waiting,omitzero" readOnly:"true"`
@@ -35,7 +35,7 @@ type Webhook struct {
 	OldestAt time.Time `json:"oldest_at,omitzero" readOnly:"true"`
 	// Why the last delivery failed. Only the leader knows it.
 	Failure string `json:"failure,omitzero" readOnly:"true"`
-	// The index of the entry in the key-usage log, if the webhook was changed.
+	// The index of the entry in the audit log, if the webhook was changed.
 	Entry int64 `json:"entry,omitzero" readOnly:"true"`
 }
 
@@ -45,7 +45,7 @@ type Policy struct {
 	AllowImport bool `json:"allow_import,omitzero"`
 	// New seeds can be shown once as a QR code.
 	AllowReveal bool `json:"allow_reveal,omitzero"`
-	// App passwords can be made and used.
+	// App passwords can be created and used.
 	AllowAppPasswords bool `json:"allow_app_passwords,omitzero"`
 	// Two-step verification can be taken over from another system.
 	AllowTwoStepImport bool `json:"allow_two_step_import,omitzero"`
@@ -63,10 +63,10 @@ type Policy struct {
 	NoBrowserTrust bool `json:"no_browser_trust,omitzero"`
 	// Only the platforms in minimum_versions and no_codes are eligible.
 	ListedOnly bool `json:"listed_only,omitzero"`
-	// Front-ends are told "spent" and "expired" instead of "wrong". Somebody who guesses then learns that a code was
+	// Front-ends receive "spent" and "expired" instead of "wrong". An attacker who guesses then learns that a code was
 	// right.
 	TellSpent bool `json:"tell_spent,omitzero"`
-	// When a phone is removed, all phones of the account get a text message.
+	// When a phone is removed, all phones of the account get an SMS.
 	TellPhones bool `json:"tell_phones,omitzero"`
 	// A code is enough to reset a password. Then a stolen phone is enough.
 	ResetByCode bool `json:"reset_by_code,omitzero"`
@@ -76,7 +76,8 @@ type Policy struct {
 	// hardware.
 	NoWebDevices bool `json:"no_web_devices,omitzero"`
 	// A device of the platform web can ask for a password reset, if a passkey has locked its key from the start and it is web_reset_days
-	// old. Then a stolen phone and its PIN are enough to take over an account. Accounts with the name of an officer are refused.
+	// old. Then a stolen phone and its PIN are enough to take over an account. Accounts with the name of an officer are
+	// rejected.
 	AllowWebReset bool `json:"allow_web_reset,omitzero"`
 	// How many days old such a device must be. Default: 7.
 	WebResetDays int `json:"web_reset_days,omitzero" minimum:"0" maximum:"90"`
@@ -113,14 +114,14 @@ type Policy struct {
 	RecoveryPauseDays int `json:"recovery_pause_days,omitzero" minimum:"0" maximum:"90"`
 	// How long the removal of an account waits if its owner didn't agree. Default: 7.
 	RemovalDays int `json:"removal_days,omitzero" minimum:"0" maximum:"90"`
-	// Names that differ only in case or width, such as Ann and ann, are one account (RFC 8265). It is refused while two
-	// accounts would become one.
+	// Names that differ only in case or width, such as Ann and ann, are one account (RFC 8265). It is rejected while
+	// two accounts would become one.
 	FoldNames bool `json:"fold_names,omitzero"`
 	// An employer owns the accounts: officers can reset and unlock them, and the owner can't stop a deletion. An account that
-	// is older than this setting becomes managed after removal_days, and its owner is told first.
+	// is older than this setting becomes managed after removal_days, and its owner is notified first.
 	Managed bool `json:"managed,omitzero"`
 	// A sign-in is the proof for a change of the account only with the signature of its session's key, as the portal sends it.
-	// So no other client can use a person's sign-in to add a factor. It needs feature level 7.
+	// So no other client can use a user's sign-in to add a factor. It needs feature level 7.
 	SignedStepUps bool `json:"signed_step_ups,omitzero"`
 	// Who signs resets and unlocks. Each is a name, a space and an SSH public key. From feature level 5 on, it can be a name,
 	// account= with their own account, and up to four SSH keys and passkeys. Default: the operators.
@@ -132,8 +133,8 @@ type Policy struct {
 	OfficerApprovals int `json:"officer_approvals,omitzero" minimum:"0" maximum:"8"`
 	// How long an invitation or a temporary pass of officers waits, so that the owner can stop it. Default: 0.
 	ResetWaitMinutes int `json:"reset_wait_minutes,omitzero" minimum:"0" maximum:"10080"`
-	// How many days auditors can still get the name, the login and the dates of an erased account. A lower number also ends the names
-	// that are kept already. It needs feature level 6. Default: 0.
+	// How many days auditors can still get the name, the login and the dates of an erased account. A lower number also
+	// erases the names that are kept already. It needs feature level 6. Default: 0.
 	KeepNamesDays int `json:"keep_names_days,omitzero" minimum:"0" maximum:"3660"`
 	// The log has the country of each sign-in that begins with an address, for ever. It needs a database of places, and feature level 6.
 	LogCountries bool `json:"log_countries,omitzero"`
@@ -144,9 +145,9 @@ type Policy struct {
 	PasskeyOrigins []string `json:"passkey_origins,omitzero" maxItems:"8"`
 	// A passkey has to check a PIN or a fingerprint. Otherwise a touch is enough.
 	PasskeyUserVerification bool `json:"passkey_user_verification,omitzero"`
-	// Passkeys that can be synced to other devices are refused.
+	// Passkeys that can be synced to other devices are rejected.
 	PasskeyDeviceBound bool `json:"passkey_device_bound,omitzero"`
-	// Only passkeys sign people in. Codes and backup codes still finish a sign-in for a change, so that people can add a passkey.
+	// Only passkeys sign users in. Codes and backup codes still finish a sign-in for a change, so that users can add a passkey.
 	PasskeyRequired bool `json:"passkey_required,omitzero"`
 	// For each platform, the first system version whose devices get codes. An empty version: all versions.
 	MinimumVersions map[string]string `json:"minimum_versions,omitempty"`
@@ -154,19 +155,19 @@ type Policy struct {
 	RecoveryHours map[string]int `json:"recovery_hours,omitempty"`
 	// The groups that rules name: for each name of your choice, the objectGUID or entryUUID. At most 200.
 	Groups map[string]string `json:"groups,omitempty"`
-	// The names in groups that count as empty while the directory shows no members of them, or lacks them altogether.
+	// The names in groups that count as empty while the directory shows no members of them, or doesn't contain them.
 	// Members that are only hidden then escape the rules. It needs feature level 7.
 	GroupsMayBeEmpty []string `json:"groups_may_be_empty,omitzero" maxItems:"200"`
 	// Access rules for the portal and the connectors. The first that matches decides. They need feature level 6.
 	Rules []Rule `json:"rules,omitzero" maxItems:"100"`
-	// The names of the clients whose sign-ins are refused if they ignore the rules, as connectors before 1.8 do.
+	// The names of the clients whose sign-ins are rejected if they ignore the rules, as connectors before 1.8 do.
 	// PAM, privacyIDEA and LemonLDAP obey all rules if they are listed, and otherwise those that name their service.
 	RuleClients []string `json:"rule_clients,omitzero" maxItems:"32"`
 	// Until then, enrol_accounts sign in to enrol_applications with their password alone. At most 90 days ahead. It needs managed,
 	// fold_names and feature level 6.
 	EnrolUntil time.Time `json:"enrol_until,omitzero"`
-	// The services of RADIUS gateways, and the ids of OpenID clients with ask_password, for which enrol_until holds.
+	// The services of RADIUS gateways, and the ids of OpenID clients with ask_password, for which enrol_until applies.
 	EnrolApplications []string `json:"enrol_applications,omitzero" maxItems:"32"`
-	// The waiver_id of each account for which enrol_until holds.
+	// The waiver_id of each account for which enrol_until applies.
 	EnrolAccounts []string `json:"enrol_accounts,omitzero" maxItems:"4000"`
 }

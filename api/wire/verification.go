@@ -18,7 +18,7 @@ const (
 	EvidenceNeeded = "evidence_needed"
 )
 
-// Methods by which a person proved who they are.
+// Methods by which a user proved who they are.
 const (
 	MethodPasskey         = "passkey"
 	MethodOTP             = "otp"
@@ -31,33 +31,34 @@ const (
 	MethodRecoveryKey     = "recovery_key"
 )
 
-// Answer is the answer to a call on an account. Only the answer to a Verification says "accepted".
+// Answer is the response to a call on an account. Only the response to a Verification says "accepted".
 type Answer struct {
 	// accepted: the proof is right, and now spent in the whole cluster. done: the change is made. sent: the code is on
-	// its way. wrong: the proof is not right, or the trust has ended. spent, expired: the code is right, but was used
+	// its way. wrong: the proof is not right, or the trust was revoked. spent, expired: the code is right, but was used
 	// before or is too old; only with the policy tell_spent, otherwise wrong. locked, too_soon: nothing was compared;
 	// retry_at says until when. limit: no more codes for this sign-in or phone. ended: the sign-in, recovery or code is
 	// over. running: a recovery is under way and was not changed. evidence_needed: a
 	// recovery has no evidence yet. waived: only for a request with waiver; no second factor is needed yet.
 	// New values can be added: treat an unknown one as a refusal.
 	Outcome string `json:"outcome" enum:"accepted,done,sent,wrong,spent,expired,locked,too_soon,limit,ended,running,evidence_needed,waived"`
-	// The index of the entry in the key-usage log. Absent if nothing changed. Attempts on a locked account, and repetitions of a
-	// refused code, can share an entry.
+	// The index of the entry in the audit log. Absent if nothing changed. Attempts on a locked account, and repetitions of a
+	// rejected code, can share an entry.
 	Entry int64 `json:"entry,omitzero" example:"4711"`
 	// When to try again. Absent if waiting doesn't help.
 	RetryAt time.Time `json:"retry_at,omitzero"`
-	// An earlier request with the same Idempotency-Key got this answer. Nothing was charged.
+	// An earlier request with the same Idempotency-Key got this response. It didn't count as an attempt.
 	Replayed bool `json:"replayed,omitzero"`
 	// The scheme that protects the account, weakest first. password: protection is off or pending, but the proof was checked
 	// all the same. two_step: two-step verification is on, and the proof is a code that was sent to a phone, or the recovery
 	// key. two_factor: two-factor protection is on, the account is keys only, or the proof is that of a device of the platform web.
 	// Absent for an app password, so compare it with the values that you accept.
 	Assurance string `json:"assurance,omitzero" enum:"password,two_step,two_factor"`
-	// How the person proved it. otp: a code that an app, a token or a device computed. push: the code that a device got when it
-	// allowed the sign-in. phone: a code that was sent by text or voice. Only passkey resists phishing. New values can be added.
+	// The authentication method. otp: a code that an app, a token or a device computed. push: the code that a device
+	// got when it allowed the sign-in. phone: a code that was sent by text or voice. Only passkey resists phishing. New
+	// values can be added.
 	Method string `json:"method,omitzero" enum:"passkey,otp,push,phone,backup_code,browser_token,device_signature,app_password,recovery_key"`
-	// The proof is right, but the account's name is no longer its person's. Refuse the sign-in unless you have found the account
-	// by the person's id.
+	// The proof is right, but the account's name is no longer its user's. Reject the sign-in unless you have found the account
+	// by the user's directory id.
 	Renamed bool `json:"renamed,omitzero"`
 	// The credential whose proof was accepted.
 	Credential string  `json:"credential,omitzero" example:"c4tq7m2zyh5wn8kd"`
@@ -80,11 +81,11 @@ type Answer struct {
 	// The number of the sealed code. The device needs it to open the code.
 	CodeNumber uint32 `json:"code_number,omitzero"`
 	// For password_and_code, if the code is right: the length of the password before the code, in bytes. Check the password
-	// yourself before you let the person in.
+	// yourself before you let the user in.
 	PasswordLength *int `json:"password_length,omitzero"`
 }
 
-// Verification asks: is this person really the owner of the account? Exactly one proof is present: code, passkey,
+// Verification asks: is this user really the owner of the account? Exactly one proof is present: code, passkey,
 // password_and_code, signed, browser_token, app_password, backup_code, recovery_key, text_proof, ticket or waiver.
 type Verification struct {
 	// 6 to 8 digits, from any device, authenticator or phone of the account. Spaces and hyphens don't matter, and digits
@@ -115,13 +116,13 @@ type Verification struct {
 	// Only the codes of this credential count.
 	Credential string `json:"credential,omitzero" maxLength:"64"`
 	// The device or browser of the sign-in becomes trusted in the same step. With passkey or backup_code, only a
-	// browser can. A temporary pass is accepted, but trusts none: then the answer lacks issued.
+	// browser can. A temporary pass is accepted, but trusts none: then the response omits issued.
 	Trust *NewCredential `json:"trust,omitzero"`
-	// For app_password: the service that the person opens.
+	// For app_password: the service that the user opens.
 	Service string `json:"service,omitzero" maxLength:"64" example:"imap"`
 	// For app_password: the IP address of the program.
 	Address string `json:"address,omitzero" maxLength:"64" example:"192.0.2.7"`
-	// Answer with a proof that the attempt is in the key-usage log.
+	// Answer with a proof that the attempt is in the audit log.
 	Receipt bool `json:"receipt,omitzero"`
 	// Spend a value of your own instead of checking a proof. Needs feature level 4.
 	Ticket *Ticket `json:"ticket,omitzero"`
@@ -130,7 +131,7 @@ type Verification struct {
 }
 
 // Ticket is a value that your front-ends accept only once for an account, such as an authorisation code. The outcome is done
-// the first time, and then spent or expired. Nothing is charged.
+// the first time, and then spent or expired. It doesn't count towards the lockout.
 type Ticket struct {
 	// The value, or a hash of it. Nobody must be able to guess it.
 	ID Secret `json:"id" minLength:"1" maxLength:"128"`
@@ -139,7 +140,7 @@ type Ticket struct {
 	IssuedAt time.Time `json:"issued_at"`
 	// Who shows the ticket, such as your id of a browser.
 	Holder Secret `json:"holder,omitzero" maxLength:"128"`
-	// Only reserve the ticket. From then on it is spent for everybody but this holder.
+	// Only reserve the ticket. From then on it is spent for everyone but this holder.
 	Keep bool `json:"keep,omitzero"`
 	// The ticket expires after 25 hours, or when the account has had 32 newer ones of this kind: for a session. Always the same
 	// for an id. Needs feature level 5.
@@ -170,7 +171,7 @@ type CodeRequest struct {
 	SignIn string `json:"sign_in,omitzero" maxLength:"64" example:"mfzgk5dfon2gs3th"`
 	// The recovery that the code is for.
 	Recovery string `json:"recovery,omitzero" maxLength:"64"`
-	// The language in which the person has asked, as a BCP 47 tag. The gateway gets it. Ignored below feature level 5.
+	// The language in which the user has asked, as a BCP 47 tag. The gateway gets it. Ignored below feature level 5.
 	Language string `json:"language,omitzero" maxLength:"35" pattern:"^[A-Za-z0-9-]*$" example:"de"`
 	// A device asks again for the code of a sign-in that it allowed.
 	Signed *Signed `json:"signed,omitzero"`

@@ -11,40 +11,40 @@ import (
 )
 
 var accountOperations = []operation{
-	newOperation("PUT /v1/accounts/{account}", enroller, "put-account", "Create an account, or change its class or its person", `
-Repeat it as often as you like: an account that exists stays as it is.`, (*API).putAccount).withStatusCreated(),
+	newOperation("PUT /v1/accounts/{account}", enroller, "put-account", "Create an account, or change its class or its directory user", `
+The request is idempotent: an existing account is kept.`, (*API).putAccount).withStatusCreated(),
 	newOperation("GET /v1/accounts/{account}", verifier|enroller|helpdesk|officer, "get-account", "Read an account", `
-The answer has all credentials, the open sign-ins and a running recovery. The help desk and officers see only the ends of serial numbers, and
+The response contains all credentials, the open sign-ins and a pending recovery. The help desk and officers see only the last characters of serial numbers, and
 they alone see the last attempts.`,
 		(*API).getAccount),
 	newOperation("GET /v1/accounts/{account}/history", enroller|helpdesk|officer, "get-history",
 		"List an account's recent sign-ins", `
 Show them to the owner, who can tell whether someone else has got in. The help desk sees the same sign-ins. An enroller
-learns no more about a refused proof than the answer to the verification has told.`, (*API).getHistory),
+learns no more about a rejected proof than the response to the verification revealed.`, (*API).getHistory),
 	newOperation("DELETE /v1/accounts/{account}", enroller, "delete-account", "Delete an account", `
-The log keeps its entries, and nobody can link them to the person any more.
+The log keeps its entries, and nobody can link them to the user any more.
 
 An account that has a credential, a confirmed phone or two-step verification is deleted at once only if its owner agrees:
 finish a sign-in with the purpose change, and name it in Step-Up. Otherwise the outcome is too_soon, and every device and
-phone is told. The account goes on working. Delete it again at the time in retry_at, within 14 days. The owner stops the
+phone is notified. The account keeps working. Delete it again at the time in retry_at, within 14 days. The owner stops the
 deletion with a sign-in, with a trusted device that allows or denies any sign-in, or with a veto.
 
 A managed account is suspended at once instead, and is erased at the time in retry_at with no second call. Its owner can't stop
 that. An enroller can, by lifting the suspension.
 
-Only the outcome done says that the account is gone. Its Idempotency-Keys go with it, so a repeated request gets not-found.`,
+Only the outcome done means that the account is gone. Its Idempotency-Keys are deleted with it, so a repeated request gets not-found.`,
 		(*API).deleteAccount),
 	newOperation("PUT /v1/accounts/{account}/suspension", enroller|helpdesk|operator, "put-suspension",
-		"Suspend an account or a credential, or lift that", `
-For a stolen phone, or a person who leaves. It needs no second factor, and counts on every node with the next request. A
-suspended credential proves nothing, and stops no deletion or recovery. A suspended account accepts no proof of any kind.
-Verifications say wrong and are charged; only the log says suspended. Every device and phone is told.
+		"Suspend an account or a credential, or lift a suspension", `
+For a stolen phone, or a user who leaves. It needs no second factor, and takes effect on every node with the next request. A
+suspended credential can't authenticate, or stop a deletion or recovery. A suspended account accepts no proof of any kind.
+Verifications return wrong and count towards the lockout; only the log says suspended. Every device and phone is notified.
 
-What is suspended still counts as a factor, so nothing can be added in its place without a proof. A veto goes on working.
+A suspended credential still counts as a factor, so nothing can be added in its place without a proof. A veto keeps working.
 Only an enroller can lift a suspension here; officers do it with a proposal. The suspensions of an account and of its credentials are
 independent.
 
-From feature level 5 on, the proofs from before a suspension stay ended when it is lifted: see Proof. The suspension of an account also
+From feature level 5 on, the proofs from before a suspension stay revoked when it is lifted: see Proof. The suspension of an account also
 cancels its open sign-ins and, from level 8 on, a pending recovery.`,
 		(*API).putSuspension),
 	newOperation("POST /v1/accounts/{account}/vetoes", verifier|enroller, "veto", "Stop a deletion, a recovery, a reset or a temporary pass", `
@@ -52,25 +52,25 @@ For the link in your message about it. It works while the account is locked, and
 		(*API).vetoByLinkToken),
 	newOperation("PUT /v1/accounts/{account}/protection", enroller, "put-protection", "Turn protection on or off", `
 To turn on two_factor, first confirm a phone. You can do both in one step: see the confirmation of a credential. The
-answer has a link_token for your message to the person. For 14 days it turns protection off again.
+response contains a link_token for your message to the user. For 14 days it turns protection off again.
 
 To turn on two_step, send its new phone. It is on when four digits have confirmed the phone. To turn it off, or to move
 to two_factor, verify a code or the recovery key of two-step verification first. That counts for ten minutes.
 
-With keys_only, the account takes nothing but passkeys. It needs two usable ones. To turn it on or off, a passkey has to sign
+With keys_only, the account accepts only passkeys. It needs two usable ones. To turn it on or off, a passkey has to sign
 that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
-	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Tell that the password was changed", `
-App passwords and open sign-ins end, and from feature level 6 on, all proofs but that of Step-Up.
+	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Report a password change", `
+App passwords and open sign-ins are revoked, and from feature level 6 on, all proofs but that of Step-Up.
 If password_watch says that the account is at risk, trusted browsers and a pending recovery end too.
 With security, browsers and devices are removed too, and authenticators, passkeys and
 backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys of
-a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension of what is theirs.
+a keys-only account. Confirmed phones stay. Have the user check the list, and lift the suspension of what is theirs.
 
 To reset a forgotten password, send the grant right before you set the new password.`, (*API).changePassword),
 	reportDirectoryOperation,
-	newOperation("GET /v1/eligibility", verifier|enroller|helpdesk, "get-eligibility", "Ask whether protection is possible", `
-Ask about a device, an account, or both. With a person's id, the answer names that person's account.`, (*API).getEligibility),
+	newOperation("GET /v1/eligibility", verifier|enroller|helpdesk, "get-eligibility", "Check whether protection is possible", `
+Ask about a device, an account, or both. With a directory id, the response names that user's account.`, (*API).getEligibility),
 }
 
 func (a *API) putAccount(ctx context.Context, c *call, r *wire.NewAccount) (*wire.Account, error) {

@@ -17,20 +17,20 @@ import (
 
 var managedOperations = []operation{
 	newOperation("GET /v1/accounts", enroller|helpdesk|officer, "list-accounts", "List the accounts of a tenant", `
-A page looks at 2,000 accounts at most, so with a filter it can be empty and still have a next.
+A page scans 2,000 accounts at most, so with a filter it can be empty and still have a next.
 
-With activity_from and activity_to, the answer also counts the failures, locks and resets of up to a day. It shows no entry of the log.`, (*API).listAccounts),
+With activity_from and activity_to, the response also counts the failures, locks and resets of up to a day. It shows no entry of the log.`, (*API).listAccounts),
 	newOperation("POST /v1/accounts/{account}/invitations", enroller, "invite", "Invite the owner of an account to add a first credential", `
-Only for an account that has never had a factor. Send the token to the person in a link, and name it when you add their device,
-authenticator or passkey. It works until that credential is a factor, and signs nobody in. A new invitation ends the one before. The answer to a
-repeated request lacks the token: invite again.`, (*API).createInvitation).withStatusCreated(),
-	newOperation("POST /v1/resets", officer|operator|helpdesk, "reset-accounts", "Propose an act of officers, such as the reset of managed accounts", `
-Officers decide the proposal. A reset is for managed accounts. It ends the credentials, all trusted browsers, earlier proofs, open sign-ins,
-a recovery and the lock, and makes an invitation for 7 days. The webhook and all devices and phones, also those that the reset ends, are
-told, with the token of a veto.
+Only for an account that has never had a factor. Send the token to the user in a link, and name it when you add their device,
+authenticator or passkey. It works until that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one. The response to a
+repeated request omits the token: invite again.`, (*API).createInvitation).withStatusCreated(),
+	newOperation("POST /v1/resets", officer|operator|helpdesk, "reset-accounts", "Propose an operation for officers to approve, such as resetting managed accounts", `
+Officers decide the proposal. A reset is for managed accounts. It clears the credentials, all trusted browsers, earlier proofs, open sign-ins,
+a recovery and the lock, and issues an invitation for 7 days. The webhook and all devices and phones, including those that it revokes, are
+notified, with a veto token.
 
-In its place, officers can unlock an account, lift a suspension, invite its owner to add a credential, give them a temporary pass, or give
-accounts their people's ids. An invitation and a pass have the wait and the veto of a reset. No officer approves for their own account.
+Alternatively, officers can unlock an account, lift a suspension, invite its owner to add a credential, give them a temporary pass, or give
+accounts their directory ids. An invitation and a pass have the waiting period and the veto of a reset. No officer approves for their own account.
 
 From feature level 5 on, the help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link
 in a tenant that isn't managed.`, (*API).resetAccounts).withStatusCreated(),

@@ -13,18 +13,18 @@ import (
 
 var recoveryOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/recoveries", enroller, "start-recovery", "Start a recovery", `
-Every device and phone of the account is told. The recovery then waits for days. The outcome is done, running (one is
+Every device and phone of the account is notified. The recovery then waits for days. The outcome is done, running (one is
 under way, and was not changed) or too_soon.`, (*API).startRecovery).withStatusCreated(),
 	newOperation("GET /v1/accounts/{account}/recoveries/{id}", verifier|enroller|helpdesk, "get-recovery", "Read a recovery", `
 The id latest is the newest one.`, (*API).getRecovery),
 	newOperation("DELETE /v1/accounts/{account}/recoveries/{id}", enroller, "withdraw-recovery", "Withdraw a recovery", `
-For the person who started it.`, (*API).withdrawRecovery),
+For the user who started it.`, (*API).withdrawRecovery),
 	newOperation("POST /v1/accounts/{account}/recoveries/{id}/decisions", verifier|enroller, "decide-recovery",
 		"Give evidence for a recovery, or cancel it", `
-Confirm is evidence: it shortens the wait, but never below the floor. Cancel is the veto of the owner: by a device, or
+Confirm is evidence: it shortens the wait, but never below the minimum. Cancel is the veto of the owner: by a device, or
 by a code that was sent to a phone. Any accepted verification cancels the recovery too.`, (*API).decideRecovery),
-	newOperation("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller, "claim-recovery", "Ask for the grant of a recovery", `
-Every device and phone is told. The outcome is done, with a grant, or too_soon, evidence_needed or ended. Only the newest
+	newOperation("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller, "claim-recovery", "Request the grant of a recovery", `
+Every device and phone is notified. The outcome is done, with a grant, or too_soon, evidence_needed or ended. Only the newest
 grant counts.`, (*API).claimRecovery),
 	newOperation("POST /v1/accounts/{account}/recoveries/{id}/completions", enroller, "complete-recovery", "Complete a recovery", `
 Only the new device and the phones stay.`, (*API).completeRecovery),

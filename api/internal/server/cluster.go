@@ -14,40 +14,40 @@ import (
 
 var clusterOperations = []operation{
 	newOperation("GET /livez", anybody, "livez", "Ask whether the process is alive", "", (*API).livez).withoutQuota(),
-	newOperation("GET /readyz", anybody, "readyz", "Ask whether the node can verify codes", `
-If not, the answer is the problem unavailable. Clients that the cluster knows are told what is missing.`,
+	newOperation("GET /readyz", anybody, "readyz", "Check whether the node can verify codes", `
+If not, the response is the problem unavailable. Clients that the cluster knows see what is missing.`,
 		(*API).readyz).withoutQuota(),
 	newOperation("GET /v1/cluster", operator|auditor|member, "get-cluster", "Read the state of the cluster", `
 As the node that answers sees it.`, (*API).getCluster),
-	newOperation("POST /v1/nodes", operator, "admit-node", "Propose to let a node join", `
+	newOperation("POST /v1/nodes", operator, "admit-node", "Propose to admit a node", `
 With the request that `+"`strongroom join`"+` has written. Only a node with exactly these keys can join then.`,
 		(*API).admitNode).withStatusCreated(),
 	newOperation("POST /v1/join", anybody, "join", "Join the cluster", `
-For new nodes. Until operators have approved exactly this request, the answer is the problem not-approved, and nothing is
+For new nodes. Until operators have approved exactly this request, the response is the problem not-approved, and nothing is
 stored. Then it is no-keys until the safe has wrapped the cluster's keys for the node. The command is strongroom join.`,
 		(*API).joinCluster).withStatusCreated(),
 	newOperation("POST /v1/ceremony", operator, "ceremony", "Ask what the safe has to do next", `
-The safe is the token that can pass the wrapping keys on. The request says what it has just done. The answer has the next
-step, or nothing if no approved act waits for the safe. The command is strongroom ceremony.`, (*API).nextCeremonyStep),
+The safe is the token that distributes the wrapping keys. The request says what it has just done. The response contains the next
+step, or nothing if no approved operation is waiting for the safe. The command is strongroom ceremony.`, (*API).nextCeremonyStep),
 	newOperation("POST /v1/wrapping-key", operator, "rotate-key", "Propose a new version of the wrapping key", `
-For all nodes that are members now. When operators have approved it, the safe makes it in a ceremony. With all or stolen, the
+For all nodes that are members now. When operators have approved it, the safe generates it in a ceremony. With all or stolen, the
 cluster's other keys are rotated too.`, (*API).rotateKey).withStatusCreated(),
 	newOperation("DELETE /v1/wrapping-key/{version}", operator, "retire-key", "Propose to destroy an old version of the wrapping key", `
-It is the problem sealed while anything is sealed under it. With the word authority as the version, it proposes to end the old
-roots after a rotation of all keys.`, (*API).retireKey),
-	newRawOperation[wire.BackupQuery]("GET /v1/backup", operator, "get-backup", "application/octet-stream", "Make a backup", `
-Only hardware with the keys of the cluster can open it. Most nodes sign the state first, which takes some seconds. The trailer
-Content-Digest has the SHA-256 of the whole answer (RFC 9530). Without it, the backup isn't complete. The command is strongroom
+Fails with the problem sealed while anything is encrypted under it. With the word authority as the version, it proposes to retire the old
+CA certificates after a rotation of all keys.`, (*API).retireKey),
+	newRawOperation[wire.BackupQuery]("GET /v1/backup", operator, "get-backup", "application/octet-stream", "Create a backup", `
+Only hardware with the cluster keys can decrypt it. A majority of nodes signs the state first, which takes some seconds. The trailer
+Content-Digest has the SHA-256 of the whole response (RFC 9530). Without it, the backup isn't complete. The command is strongroom
 backup make.`, (*API).serveBackup).withMaxWait(forever),
 	newOperation("POST /v1/backup-receipts", operator, "report-backup", "Report that a backup is stored", `
 The status then knows of it. A safe destroys no key because of this report alone. The command strongroom backup make
 sends this. Needs feature level 7.`, (*API).reportBackup),
 	newOperation("POST /v1/safes", operator, "report-safes", "Report the keys and the operators that each safe has", `
-It is refused if the safe has other keys than the node. From feature level 7 on, the cluster records the statements of the
+It is rejected if the safe has other keys than the node. From feature level 7 on, the cluster records the statements of the
 approved safe and of its copies. Each command that opens the safe sends this.`, (*API).reportSafes),
 	newOperation("GET /v1/safes", operator, "get-safe-history", "Read what a safe needs to catch up", `
 A ceremony reads this if the safe has missed a restore, or has lost its operators.json.`, (*API).getSafeHistory),
-	newOperation("POST /v1/safes/recipient", operator, "set-recovery-recipient", "Let nodes make recovery keys for the safe", `
+	newOperation("POST /v1/safes/recipient", operator, "set-recovery-recipient", "Let nodes generate recovery keys for the safe", `
 A ceremony calls this. Each node on the image then replaces the recovery key of its disk. Needs feature level 7.`,
 		(*API).setRecoveryRecipient),
 	newOperation("POST /v1/drills", operator, "report-drill", "Report the result of a recovery drill", `

@@ -22,23 +22,23 @@ import (
 
 var clientOperations = []operation{
 	newOperation("GET /v1/clients", operator|auditor, "get-clients", "Read who may use the API", "", (*API).getClients),
-	newOperation("POST /v1/clients", operator, "admit-client", "Propose to let a client in", `
-Only its key counts. The client makes its own certificate, and renews its key every few days until the end that you
+	newOperation("POST /v1/clients", operator, "admit-client", "Propose to admit a client", `
+Its key identifies it. The client signs its own certificate, and renews its key every few days until the expiry date that you
 give, or until it is suspended. To admit several clients of a tenant, and set its policy and its webhook with the same
 proposal, give setup.`, (*API).admitClient).withStatusCreated(),
 	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Replace this client's key",
 		`
-Ask over a connection with the old key, which works for ten more minutes. The function KeepRenewed of the Go client does
+Send this over a connection with the old key, which works for ten more minutes. The function KeepRenewed of the Go client does
 this every day. For 30 days after its expiry, a key that is neither suspended nor replaced can still do this, and nothing else.
 
-If no answer came and the old key is refused, send the same request with the new key: a success says that the renewal was done.`,
+If no response came and the old key is rejected, send the same request with the new key: a success says that the renewal was done.`,
 		(*API).renewClient),
 	newOperation("POST /v1/clients/name-withholdings", operator, "withhold-names",
 		"Propose to withhold the names of accounts from an auditor", `
 The auditor loses names_of and the search by name, and still reads the log. One operator is enough, and only a new
 admission gives them back. It needs feature level 7.`, (*API).proposeToWithholdNames).withStatusCreated(),
-	newOperation("POST /v1/suspensions", operator, "suspend", "Propose to suspend a client or a tenant, or to let it in again", `
-One operator is enough to suspend. Within a second, all nodes refuse it, also on open connections. Nothing is lost. To reopen or
+	newOperation("POST /v1/suspensions", operator, "suspend", "Propose to suspend a client or a tenant, or to readmit it", `
+One operator is enough to suspend. Within a second, all nodes reject it, even on open connections. Nothing is lost. To reopen or
 extend many clients with one proposal, give extend.
 
 The field image is deprecated: use POST /v1/images and POST /v1/images/cancellations.`,

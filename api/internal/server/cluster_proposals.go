@@ -18,16 +18,16 @@ import (
 
 var proposalOperations = []operation{
 	newOperation("GET /v1/proposals", operator|auditor|officer|helpdesk, "get-proposals", "Read the proposals", `
-Those that are open, and those that ended in the last 30 days. Only the officers of a tenant see those about its accounts. From
+Those that are open, and those that closed in the last 30 days. Only the officers of a tenant see those about its accounts. From
 feature level 5 on, its help desk does too.`, (*API).getProposals),
 	newOperation("GET /v1/proposals/{id}", operator|auditor|officer|helpdesk, "get-proposal", "Read a proposal", "", (*API).getProposal),
 	newOperation("POST /v1/proposals/{id}/decisions", operator|officer|helpdesk, "decide-proposal", "Approve or reject a proposal", `
-The signature counts, and not who sends it. A rejection is a vote, not a veto: a proposal ends when too few operators are
-left to approve it. But whoever made a proposal withdraws it with their rejection.
+The signature counts, and not who sfails it. A rejection is a vote, not a veto: a proposal ends when too few operators are
+left to approve it. But a rejection by the proposer withdraws it.
 
 A passkey's approval stops counting if the passkey or its account is suspended while the proposal is open.`, (*API).decideProposal),
-	newOperation("PUT /v1/operators", operator, "put-operators", "Propose other operators, or another number of approvals", `
-It ends all other open proposals.`, (*API).putOperators).withStatusCreated(),
+	newOperation("PUT /v1/operators", operator, "put-operators", "Propose to change the operators or the number of approvals", `
+It cancels all other open proposals.`, (*API).putOperators).withStatusCreated(),
 }
 
 // proposalLife is how long operators have to decide.

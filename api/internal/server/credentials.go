@@ -16,28 +16,28 @@ An account that has a credential, a confirmed phone or protection needs a fresh 
 Step-Up. An app password needs it only if protection is on. A phone that was just confirmed is enough for the first
 device. To trust a browser, name the browser sign-in that a code has just finished.
 
-A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The answer to a repeated
-request lacks what is shown only once: remove this credential, and add it again.
+A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The response to a repeated
+request omits what is shown only once: remove this credential, and add it again.
 
-A seed that is shown is no factor until its first right code: verify one at once. Until then it is unused, and can be removed
-without a wait. On an account without a factor, it ends when another device or authenticator is added, or a phone is confirmed.
-From feature level 7 on, a new QR code ends the unused ones of any account. Under the policy open_enrolment, they stay.
+A seed that is shown isn't a factor until its first correct code: verify one at once. Until then it is unused, and can be removed
+without a wait. On an account without a factor, it is revoked when another device or authenticator is added, or a phone is confirmed.
+From feature level 7 on, a new QR code revokes the unused ones of any account. Under the policy open_enrolment, they stay.
 
-Backup codes always need a fresh second factor. A new set ends the old one.
+Backup codes always need a fresh second factor. A new set revokes the old one.
 
 For a passkey, begin a sign-in with the purpose change and with passkey, and give its options to the browser. An account can
-have ten. A keys-only account takes no other kind, and one of its passkeys has to sign for the new one.`, (*API).addCredential).withStatusCreated(),
+have ten. A keys-only account accepts no other kind, and one of its passkeys has to sign for the new one.`, (*API).addCredential).withStatusCreated(),
 	newOperation("PATCH /v1/accounts/{account}/credentials/{id}", enroller, "change-credential", "Change a credential", `
-Send one change. A device that now meets the minimum version of the policy gets its seed in the answer.`,
+Send one change. A device that now meets the minimum version of the policy gets its seed in the response.`,
 		(*API).changeCredential),
 	newOperation("DELETE /v1/accounts/{account}/credentials/{id}", enroller, "remove-credential", "Remove a credential", `
-When the outcome is done, its trust has ended on every node.
+When the outcome is done, it is revoked on every node.
 
-From feature level 7 on, the browsers that were trusted with it end too. A Step-Up with the purpose change goes on
-counting after it has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection
+From feature level 7 on, the browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains
+valid after it has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection
 is on or it is the last factor. Below that level it always stays.
 
-If nothing else can prove who owns the account, its owner has to agree, or it takes a wait, as for the deletion of the
+If nothing else can prove who owns the account, its owner has to agree, or a waiting period applies, as for the deletion of the
 account. A device that is signed_out, or reported lost, is never trusted any longer. But then nothing can be added before
 the time in removable_at of the account, except with a fresh second factor.
 
@@ -46,8 +46,8 @@ On a keys-only account, a passkey has to sign the removal or the loss of a passk
 	newOperation("DELETE /v1/accounts/{account}/credentials", enroller, "remove-credentials",
 		"Remove all browsers or app passwords", "", (*API).removeCredentials),
 	newOperation("POST /v1/accounts/{account}/credentials/{id}/confirmations", enroller, "confirm-credential",
-		"Confirm a phone, or set the clock of an authenticator", `
-Wrong codes are charged to the account. Nobody is signed in by this: the outcome is done. Four digits confirm the phone of
+		"Confirm a phone, or resynchronise an authenticator", `
+Wrong codes count towards the account's lockout. This isn't a sign-in: the outcome is done. Four digits confirm the phone of
 two-step verification, and turn that on.`, (*API).confirmCredential),
 	newOperation("POST /v1/accounts/{account}/codes", verifier|enroller, "send-code", "Send a code to a phone", `
 For a sign-in, a recovery, or a phone that is not confirmed yet. Without any of them, it sends the four digits of

@@ -7,7 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-const frontEndDescription = `Sign-in services ask Strongroom one question: is this person really the owner of the account?
+const frontEndDescription = `Sign-in services ask Strongroom one question: is this user really the owner of the account?
 
 Run ` + "`strongroom connect agent`" + ` beside your service, and send it plain HTTP. It does the TLS, the failover and the renewal of your key.
 

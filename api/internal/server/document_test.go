@@ -16,7 +16,7 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-const apiDescription = `Sign-in services ask Strongroom one question: is this person really the owner of the account?
+const apiDescription = `Sign-in services ask Strongroom one question: is this user really the owner of the account?
 
 Send an Idempotency-Key with each change and each verification. If you don't get an answer, repeat the request with the
 same key on any node: it has one effect and one answer. Errors are RFC 9457 problems: branch on their type. A wrong code

@@ -109,7 +109,7 @@ func methodName(name string) string {
 }
 
 // verbs matches the verbs of a summary: its first word, and these words after "or", where other kinds stand too.
-var verbs = regexp.MustCompile(`^\w+| or (cancel|change|lift|reject|search|set|wait)\b`)
+var verbs = regexp.MustCompile(`^\w+| or (cancel|change|lift|reject|resynchronise|search|set|wait)\b`)
 
 func TestClientCommentsConjugateOnlyVerbs(t *testing.T) {
 	for summary, want := range map[string]string{

@@ -25,12 +25,12 @@ An entry is found if it has each value that you give. A page can be empty and st
 ask for the proofs of what it finds. An unknown operation or outcome is invalid.
 
 To export the log, send from as an index, the order oldest, and nothing that selects entries. If an entry of that range
-is pruned, the answer is the problem pruned. A search leaves such entries out, and says where the log begins.
+is pruned, the response is the problem pruned. A search leaves such entries out, and says where the log begins.
 
 Before you read the checkpoint for an export, send export. Its entry proves that the export reaches up to now. A client can begin 60
 exports or lists of names in an hour.`, (*API).getLogEntries),
 	newOperation("GET /v1/log/proofs", operator|auditor, "get-log-proof", "Prove that an entry is in the log", `
-By the index of the entry, or by the request that it records. The answer is a C2SP tlog-proof: the entry, its inclusion
+By the index of the entry, or by the request that it records. The response is a C2SP tlog-proof: the entry, its inclusion
 proof and a checkpoint. If a request used several keys, it has several entries, and this is the proof of the first.`,
 		(*API).getLogProof),
 	newRawOperation[wire.LogStreamQuery]("GET /v1/log/stream", operator|auditor, "follow-log", "text/event-stream", "Follow the log", `
@@ -43,7 +43,7 @@ A C2SP tlog-checkpoint. A majority of the nodes has signed it.`, (*API).serveChe
 	newOperation("GET /v1/log/{tree}/cosigned-checkpoint", operator|auditor, "get-cosigned-checkpoint",
 		"Read the recent checkpoint with the most signatures", `
 A C2SP tlog-checkpoint. Signatures of witnesses count first, then those of nodes. On a busy log, the newest checkpoint
-is replaced before a witness has signed it. So send its size as min_size, and ask until the answer satisfies your
+is replaced before a witness has signed it. So send its size as min_size, and ask until the response satisfies your
 policy.`,
 		(*API).getCosignedCheckpoint),
 	newRawOperation[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
@@ -67,14 +67,14 @@ The cluster warns if the copy is damaged or shared, or lacks entries that any ke
 This accepts a loss, or allows old exports to be deleted. It deletes nothing. Needs feature level 8.`,
 		(*API).putLogCopyRetention),
 	newOperation("PUT /v1/log/witnesses", operator, "put-log-witnesses", "Replace the list of witnesses", `
-A witness that doesn't answer holds nothing up.`, (*API).putLogWitnesses),
+A witness that doesn't answer blocks nothing.`, (*API).putLogWitnesses),
 	newOperation("POST /v1/log/remarks", operator, "write-log-remark", "Write a remark into the log", `
-For auditors, for example before maintenance. Don't write names of people into it: the log can't forget them.`,
+For auditors, for example before maintenance. Don't write personal names into it: log entries can't be edited.`,
 		(*API).writeLogRemark).withStatusCreated(),
 	newOperation("POST /v1/log/archives", operator|auditor, "record-log-archive", "Record that entries are in an archive", `
 Only an operator's record lets them be pruned. An auditor can only report a run, with warn_after_hours.`, (*API).recordLogArchive),
 	newOperation("POST /v1/log/prunings", operator, "prune-log", "Remove old entries from all nodes", `
-Only entries that are older than the retention, and that an archive or a keeper has. Otherwise the answer is the problem
+Only entries that are older than the retention period, and that an archive or a keeper has. Otherwise the response is the problem
 policy, with the reason. Proofs of the other entries still work.`, (*API).pruneLog),
 }
 

@@ -19,39 +19,39 @@ const maxWait = 30
 var signInOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/sign-ins", verifier, "begin-sign-in", "Begin a sign-in", `
 You have checked the password. You get the notice sign_in.begun with the ids of the trusted devices: push it to them. They
-ask their owner.
+prompt their owner.
 
 If the device or browser is trusted already, add its proof: `+"`signed`, or `browser` with `browser_token`"+`. If the proof
-is right, the state is trusted: let the person in, unless renamed is set. If the proof is wrong, the sign-in
+is right, the state is trusted: let the user in, unless renamed is set. If the proof is wrong, the sign-in
 waits for a code.
 
 Nodes don't remember challenges, so the same signature is right again. Take the challenge from your own session, never from the
 device, and use it once.
 
-With passkey, the answer has the options for the browser. Compute their challenge yourself before you pass them on.
+With passkey, the response contains the options for the browser. Compute their challenge yourself before you pass them on.
 
-An account has at most eight open sign-ins, and two for a password reset. One more ends the oldest of the purpose that has the most.
-Below feature level 5 the answer can be the problem limit instead. Then cancel one, or wait until one expires, and
+An account has at most eight open sign-ins, and two for a password reset. One more cancels the oldest of the purpose that has the most.
+Below feature level 5 the response can be the problem limit instead. Then cancel one, or wait until one expires, and
 ask again with a new Idempotency-Key.
 
-From feature level 5 on, devices are told of at most five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can
+From feature level 5 on, devices are notified of at most five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can
 be password resets. Cancelling a sign-in doesn't answer it. The account lists further sign-ins, and a device can allow them.`,
 		(*API).beginSignIn).withStatusCreated(),
 	newOperation("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
-With wait, the answer comes when the owner has decided, or after that many seconds. After allowed, the person
+With wait, the response comes when the owner has decided, or after that many seconds. After allowed, the user
 still has to type the code. If the state becomes finished while you wait, another request has finished the sign-in: don't
-let in the person who waits.`, (*API).getSignIn).withMaxWait((maxWait + 5) * time.Second),
+let in the user who waits.`, (*API).getSignIn).withMaxWait((maxWait + 5) * time.Second),
 	newOperation("DELETE /v1/accounts/{account}/sign-ins/{id}", verifier, "cancel-sign-in", "Cancel a sign-in", `
 Its codes no longer work.`, (*API).cancelSignIn),
-	newOperation("POST /v1/accounts/{account}/sign-ins/{id}/decisions", verifier, "decide-sign-in", "Carry a device's decision", `
-A trusted device signs allow or deny. After allow, the answer has the code for that device, sealed to its key. After deny,
+	newOperation("POST /v1/accounts/{account}/sign-ins/{id}/decisions", verifier, "decide-sign-in", "Forward a device's decision", `
+A trusted device signs allow or deny. After allow, the response contains the code for that device, sealed to its key. After deny,
 no code can finish the sign-in.
 
-If three sign-ins are denied within an hour, devices are not told of others until the hour is over. A denial with the reason
+If three sign-ins are denied within an hour, devices are not notified of others until the hour is over. A denial with the reason
 mistake doesn't count.`, (*API).decideSignIn),
-	newOperation("POST /v1/accounts/{account}/refusals", verifier, "report-refusal", "Log a refusal of your own", `
-Call it when you turn somebody away without asking for a second factor, so that auditors see it. It charges nothing and
-tells no device. Don't report what the cluster has refused: that is logged already. It needs feature level 7.`,
+	newOperation("POST /v1/accounts/{account}/refusals", verifier, "report-refusal", "Log a sign-in that you denied", `
+Call it when you deny a user access without asking for a second factor, so that auditors see it. It doesn't count towards the lockout, and
+notifies no device. Don't report what the cluster has rejected: that is logged already. It needs feature level 7.`,
 		(*API).reportRefusal),
 }
 

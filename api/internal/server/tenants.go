@@ -20,15 +20,15 @@ import (
 var tenantOperations = []operation{
 	newOperation("GET /v1/tenants", operator|auditor, "get-tenants", "List the tenants", "", (*API).getTenants),
 	newOperation("GET /v1/tenants/{tenant}", operator|auditor, "get-tenant", "Read a tenant", `
-Its policy, its webhooks, and how their delivery stands. A tenant without a policy has the default one, which closes every
-door.`, (*API).getTenant),
+Its policy, its webhooks, and their delivery status. A tenant without a policy has the default one, which enables no
+optional permission.`, (*API).getTenant),
 	newOperation("PUT /v1/tenants/{tenant}/policy", operator, "put-policy", "Replace the policy of a tenant", "", (*API).putPolicy),
 	newOperation("PUT /v1/tenants/{tenant}/webhooks/{destination}", operator, "put-webhook", "Post notices to a URL", `
 Notices that are written from now on are posted as Standard Webhooks specifies it: at least once, and in order for each
-account. The hardware signs them. Answer within 15 seconds. Retry-After in an answer with 429 or 5xx pauses the whole
+account. The hardware signs them. Answer within 15 seconds. Retry-After in a response with 429 or 5xx pauses the whole
 webhook, for 2 minutes at most.`, (*API).putWebhook),
 	newOperation("DELETE /v1/tenants/{tenant}/webhooks/{destination}", operator, "delete-webhook", "Stop posting notices", `
-Notices that wait are dropped.`, (*API).deleteWebhook),
+Queued notices are dropped.`, (*API).deleteWebhook),
 }
 
 func (a *API) getTenants(ctx context.Context, _ *call, _ *none) (*wire.Tenants, error) {

@@ -14,22 +14,22 @@ import (
 )
 
 var verificationOperations = []operation{
-	newOperation("POST /v1/accounts/{account}/verifications", verifier, "verify", "Ask whether a person is the owner of the account", `
-Send exactly one proof. Let the person in only if the outcome is accepted, without renamed. If you have begun a sign-in,
-the answer must also have proof: otherwise sign_in was missing, and the owner's Don't Allow hasn't counted. A wrong code is charged to the account: after 33
+	newOperation("POST /v1/accounts/{account}/verifications", verifier, "verify", "Verify a code, a passkey or another proof", `
+Send exactly one proof. Let the user in only if the outcome is accepted, without renamed. If you have begun a sign-in,
+the response must also have proof: otherwise sign_in was missing, and the owner's Don't Allow hasn't counted. A wrong code counts towards the lockout: after 33
 wrong codes of six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A name without
 an account is answered like one with an account, and no proof is right for it.
 
-The same wrong code is charged once until the next right one. Passkeys, app passwords, backup codes and trusted browsers
-can't be guessed: wrong ones are free, and right ones work on a locked account.
+The same wrong code counts once until the next correct one. Passkeys, app passwords, backup codes and trusted browsers
+can't be guessed: wrong ones don't count, and correct ones work on a locked account.
 
-If a tenant has many wrong codes, somebody may be guessing at many accounts. Then wrong codes are answered 2 seconds later,
-and so is the first right one after a wrong one.
+If a tenant has many wrong codes, an attacker may be guessing at many accounts. Then wrong codes are answered 2 seconds later,
+and so is the first correct one after a wrong one.
 
 A code works once in the whole cluster. These proofs can be sent again: an app password, a recovery key, and a signature
-over the same challenge. So draw a new challenge for each request, and accept no signature over another one.
+over the same challenge. So generate a new challenge for each request, and accept no signature over another one.
 
-For some minutes after a restore, codes of apps and devices get the outcome too_soon, right or wrong. That isn't charged.
+For some minutes after a restore, codes of apps and devices get the outcome too_soon, right or wrong. That doesn't count as a failure.
 
 If you began a sign-in, always send its id in `+"`sign_in`"+`. Without it, the code is checked on its own, and a denial by the
 owner doesn't count.
@@ -38,13 +38,13 @@ Two proofs have the outcome done instead of accepted, because nobody has checked
 yourself: it has password_length bytes. A sign-in with the purpose password_reset gives a grant. If a passkey
 finished that sign-in, entry names the log entry of the signature and not that of the grant, so that its receipt has the challenge.
 
-A ticket says nothing about the person, and is never accepted: it lets several front-ends use a value of their own only once.`, (*API).verify),
+A ticket says nothing about the user, and is never accepted: it lets several front-ends use a value of their own only once.`, (*API).verify),
 	newOperation("GET /v1/accounts/{account}/receipts/{entry}", verifier|enroller, "get-receipt", "Prove that an entry is in the log", `
-For entries about the account. Anybody can check the answer offline: it is a C2SP tlog-proof with the entry, its
+For entries about the account. Anyone can check the response offline: it is a C2SP tlog-proof with the entry, its
 inclusion proof and a checkpoint. If the policy tell_spent is off, failed attempts have no receipt.
 
-With policy in the place of the entry, the answer is a C2SP tlog-policy with the keys that sign receipts. One node could lie
-about them, so ask all nodes and believe their majority.`, (*API).getReceipt),
+With policy instead of the entry, the response is a C2SP tlog-policy with the keys that sign receipts. One node could lie
+about them, so ask all nodes and trust the majority.`, (*API).getReceipt),
 }
 
 func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {

@@ -16,7 +16,7 @@ func newAccountCommand(o *connection) *cobra.Command {
 		addFieldFlags(&cobra.Command{
 			Use:     "create ACCOUNT",
 			Short:   "Create an account, or change its class",
-			Long:    "Creates an account. An account that exists stays as it is, except for its class.",
+			Long:    "Creates an account. An existing account is unchanged, except for its class.",
 			Example: "  strongroom account create alice\n  strongroom account create tim --class child",
 			RunE:    o.runRequest(func(q request) (any, error) { return q.PutAccount(q.ctx, q.args[0], created) }),
 		}, &created),
@@ -29,8 +29,8 @@ func newAccountCommand(o *connection) *cobra.Command {
 		addBatchDelete(o, &cobra.Command{
 			Use:   "delete [ACCOUNT]",
 			Short: "Delete an account with all its credentials",
-			Long: `Deletes an account without credentials and phones at once. Any other account needs a second factor of its owner:
-name the sign-in in --step-up. Without it, everybody is told, and exit code 4 says that you have to wait. Run the same
+			Long: `Deletes an account that has no credentials or phones at once. Any other account needs a second factor from its owner:
+name the sign-in in --step-up. Without it, the owner is notified, and exit code 4 says that you have to wait. Run the same
 command again at the time in retry_at.
 
 A managed account is suspended at once instead, and the cluster erases it at that time.`,
@@ -42,7 +42,7 @@ A managed account is suspended at once instead, and the cluster erases it at tha
 		}),
 		&cobra.Command{
 			Use:   "end-session ACCOUNT SESSION",
-			Short: "End one of a person's sessions, or all",
+			Short: "Revoke one or all of a user's sessions",
 			Long: "SESSION is an id that `strongroom account get` shows, or all.\n" +
 				"A front-end, a verifier, an enroller, the help desk or one operator can do it.\n" +
 				"With all, trusted browsers need a second factor again.\n" +
@@ -53,9 +53,9 @@ A managed account is suspended at once instead, and the cluster erases it at tha
 		newAccountVerifyCommand(o),
 		addOutFlag(&cobra.Command{
 			Use:   "receipt ACCOUNT ENTRY",
-			Short: "Prove that an answer about an account is in the log",
-			Long: `Writes a C2SP tlog-proof: the log entry that the answer names, its inclusion proof and a signed
-checkpoint. Anybody can check it offline with ` + "`strongroom audit receipt`" + `.`,
+			Short: "Prove that a response about an account is in the audit log",
+			Long: `Writes a C2SP tlog-proof: the log entry that the response refers to, its inclusion proof and a signed
+checkpoint. Anyone can check it offline with ` + "`strongroom audit receipt`" + `.`,
 			Example: "  strongroom account receipt alice 4711 --out receipt",
 			RunE: o.runRequest(func(q request) (any, error) {
 				text, err := q.GetReceipt(q.ctx, q.args[0], q.args[1])

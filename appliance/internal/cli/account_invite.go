@@ -17,12 +17,12 @@ func newAccountInviteCommand(o *connection) *cobra.Command {
 	var isAdditional bool
 	c := addFieldFlags(o.newInvitationCommand(&cobra.Command{
 		Use:   "invite [ACCOUNT...]",
-		Short: "Invite people to add their first credential",
+		Short: "Invite users to add their first credential",
 		Long: `Creates the accounts that don't exist, and prints a token for each: alone for one account, and otherwise as CSV. Give each
-person only their own. It adds one credential (strongroom credential add authenticator --invitation), and signs nobody in.
+user only their own. It adds one credential (strongroom credential add authenticator --invitation), and can't be used to sign in.
 
-Only for accounts that have never had a factor. For the others, officers sign: --additional proposes an invitation that
-ends no credential, and strongroom account reset one that does.`,
+Only for accounts that have never had a factor. Others need officers' approval: --additional proposes an invitation that
+keeps their credentials, and strongroom account reset one that revokes them.`,
 		Example: `  strongroom account invite alice
   strongroom account invite --file staff.csv --portal https://2fa.acme.example --out invitations.csv
   strongroom account invite --file staff.csv --portal-config /etc/strongroom/portal.toml --out invitations.csv --send`,
@@ -36,7 +36,7 @@ ends no credential, and strongroom account reset one that does.`,
 		return d.Invite(ctx, r)
 	}), &r, "mail", "unsent")
 	c.Flags().BoolVar(&isAdditional, "additional", false, "Propose to officers that managed accounts get one more credential; needs the key of an officer or the help desk")
-	c.Flags().Bool("exposed", false, "Ask people to replace the credentials that were on a stolen node: everybody, or those named. It makes no token")
+	c.Flags().Bool("exposed", false, "Ask users to replace the credentials that were on a stolen node: everyone, or those named. It issues no token")
 	c.MarkFlagsMutuallyExclusive("additional", "expires-at", "exposed")
 	return c
 }
@@ -50,8 +50,8 @@ func newAccountResetCommands(o *connection) []*cobra.Command {
 account, as strongroom account invite does. The token works for 7 days from when enough officers have signed
 (strongroom proposal approve).
 
-Each proposal has up to 50 accounts, and each command up to 500. An account that has a reset in the file of --out
-isn't reset again. --send mails a link only once its reset is signed.`,
+Each proposal covers up to 50 accounts, and each command up to 500. An account that has a reset in the --out file
+isn't reset again. --send emails a link only once its reset is signed.`,
 		Example: "  strongroom account reset alice --tenant acme --credential x9d3hf6kq2wv7ran",
 	}, func(ctx context.Context, d *invitation.Delivery) error {
 		return o.proposeToOfficers(ctx, d, invitation.Reset{Credentials: credentials})
@@ -60,7 +60,7 @@ isn't reset again. --send mails a link only once its reset is signed.`,
 	return []*cobra.Command{reset, o.newBatchCommand(&cobra.Command{
 		Use:     "unlock [ACCOUNT...]",
 		Short:   "Propose to unlock managed accounts",
-		Long:    "It needs the SSH key of an officer and --tenant, or the help desk's key.\nOfficers sign it, because it gives a guesser new attempts.",
+		Long:    "It needs the SSH key of an officer and --tenant, or the help desk's key.\nOfficers must approve, because an unlock allows more guesses.",
 		Example: "  strongroom account unlock alice --tenant acme",
 	}, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {
 		return o.proposeToOfficers(ctx, &invitation.Delivery{Batch: b}, invitation.Reset{Unlock: true})
@@ -75,20 +75,20 @@ func isForExposed(c *cobra.Command) bool {
 
 const deliveryHelp = `
 
-With --portal or --portal-config, you get links to the portal in place of tokens. --out keeps them in a CSV file with each
-person's address, from the column email of --file, or else from the portal's [ldap]. --send mails them through its [smtp].
-With that [ldap], each name is a login, leavers are refused, and a new account gets its person's id.
+With --portal or --portal-config, you get links to the portal instead of tokens. --out saves them in a CSV file with each
+user's address, from the column email of --file, or else from the portal's [ldap]. --send emails them through its [smtp].
+With that [ldap], each name is a login, offboarded users are rejected, and a new account gets the user's directory id.
 Without [ldap], an account such as ann@acme.example is its own address.
-Run the same command again to go on: links in that file stay, and only the mails that are missing are sent.`
+Run the same command again to resume: links in that file are kept, and only the missing emails are sent.`
 
 // newInvitationCommand is newBatchCommand for a command that makes invitations.
 func (o *connection) newInvitationCommand(c *cobra.Command, work func(context.Context, *invitation.Delivery) error) *cobra.Command {
 	d := &invitation.Delivery{}
 	c.Long += deliveryHelp
 	c.Flags().StringVar(&d.PortalURL, "portal", "", "URL of the portal, such as https://2fa.acme.example")
-	c.Flags().StringVar(&d.PortalConfig, "portal-config", "", "File with the portal's url, company and help, and perhaps its [ldap] and [smtp]")
-	c.Flags().StringVar(&d.OutFile, "out", "", "CSV file that keeps addresses and links, for a mail merge or for --send; only you can read it")
-	c.Flags().BoolVar(&d.Send, "send", false, "Mail each person their link; needs --portal-config and --out")
+	c.Flags().StringVar(&d.PortalConfig, "portal-config", "", "File with the portal's url, company and help, and optionally its [ldap] and [smtp]")
+	c.Flags().StringVar(&d.OutFile, "out", "", "CSV file that stores addresses and links, for a mail merge or for --send; only you can read it")
+	c.Flags().BoolVar(&d.Send, "send", false, "Email each user their link; needs --portal-config and --out")
 	_ = errors.Join(c.MarkFlagFilename("portal-config", "toml"), c.MarkFlagFilename("out", "csv"))
 	return o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {
 		d.Batch, d.RowsAreAccounts, d.Exposed = b, o.byLogin, isForExposed(c)

@@ -18,9 +18,9 @@ func newAccountLinkCommand(o *connection) *cobra.Command {
 	linker := &linking.Linker{Terminal: o.Terminal}
 	c := &cobra.Command{
 		Use:   "link",
-		Short: "Propose to link accounts to people in the directory",
+		Short: "Propose to link accounts to users in the directory",
 		Long: `Reads the list of strongroom connect directory list: a table with the columns account and person. Rows with a note are
-left out. It needs --tenant, and the SSH key of an officer, or of an operator if the tenant isn't managed.
+skipped. It needs --tenant, and the SSH key of an officer, or of an operator if the tenant isn't managed.
 
 Each signer runs the same command with the same file. The first one opens the proposal, and the last one sends the list.
 The proposal shows the first 50 accounts, and a digest of the others.`,
@@ -45,9 +45,9 @@ The proposal shows the first 50 accounts, and a digest of the others.`,
 			return o.linkAsOfficer(c.Context(), linker, list)
 		},
 	}
-	c.Flags().StringVar(&file, "file", "", "Table with the columns account and person, and perhaps replaces and note")
+	c.Flags().StringVar(&file, "file", "", "Table with the columns account and person, and optionally replaces and note")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "Print what the proposal would say, without contacting any server")
-	c.Flags().BoolVar(&linker.Again, "again", false, "Open a new proposal, although this list has one")
+	c.Flags().BoolVar(&linker.Again, "again", false, "Open a new proposal, even if this list already has one")
 	_ = errors.Join(c.MarkFlagFilename("file"), c.MarkFlagRequired("file"))
 	return c
 }

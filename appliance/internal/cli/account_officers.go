@@ -82,9 +82,9 @@ func newAccountPassCommand(o *connection) *cobra.Command {
 	var hours, codes int
 	c := &cobra.Command{
 		Use:   "pass ACCOUNT",
-		Short: "Propose a temporary pass for somebody who has left their phone at home",
-		Long: `Prints a few codes, once. Give them only to the owner. When enough officers have signed, and after the wait of a reset,
-each code signs in once, with the password, wherever a backup code does. The codes add and change nothing, and no credential ends.
+		Short: "Propose a temporary pass for a user who has left their phone at home",
+		Long: `Prints a few codes, once. Give them only to the owner. When enough officers have signed, and after the reset waiting period,
+each code signs in once, with the password, wherever a backup code does. The codes can't change the account, and nothing is revoked.
 
 It needs the SSH key of an officer and --tenant, or the help desk's key.`,
 		Example: "  strongroom account pass alice --tenant acme --hours 10",
@@ -110,8 +110,8 @@ It needs the SSH key of an officer and --tenant, or the help desk's key.`,
 		}
 		return alreadyPrinted{}, err
 	})
-	c.Flags().IntVar(&hours, "hours", 24, "For how many hours the pass works; at most 168")
-	c.Flags().IntVar(&codes, "codes", 5, "How many codes it has; at most 10")
+	c.Flags().IntVar(&hours, "hours", 24, "Lifetime of the pass, in hours; at most 168")
+	c.Flags().IntVar(&codes, "codes", 5, "Number of codes; at most 10")
 	return c
 }
 
@@ -196,8 +196,8 @@ Only P-256 passkeys (ES256) can sign. An entry has at most four keys, and counts
 		}),
 	}
 	c.Flags().StringVar(&name, "name", "", "Name of the officer in proposals and in the log (default: their login)")
-	c.Flags().StringArrayVar(&keyFiles, "ssh-key", nil, "File with an SSH public key of the same person; once for each")
-	c.Flags().StringSliceVar(&passkeys, "credential", nil, "Id of a passkey to list; once for each (default: all that can sign)")
+	c.Flags().StringArrayVar(&keyFiles, "ssh-key", nil, "File with an SSH public key of the same officer; can be repeated")
+	c.Flags().StringSliceVar(&passkeys, "credential", nil, "Id of a passkey to list; can be repeated (default: all that can sign)")
 	return c
 }
 

@@ -14,8 +14,8 @@ import (
 	"strongroom.internal/appliance/internal/people/report"
 )
 
-const reportHelp = `Counts who is enrolled and with what, who has only text messages and who hasn't signed in, and the failures, locks and resets of
-the last seven days. Days are those of this machine's time zone. --group lists the people of a group; --output json has everybody.
+const reportHelp = `Counts who is enrolled and with what, who has only SMS and who hasn't signed in, and the failures, locks and resets of
+the last seven days. Days are those of this machine's time zone. --group lists the users in a group; --output json lists all users.
 
 It needs the key of the help desk, or that of an officer and --tenant. In CSV, a name that a spreadsheet would run as a formula begins
 with an apostrophe.`
@@ -63,8 +63,8 @@ func newAccountReportCommand(o *connection) *cobra.Command {
 	}
 	groups := listReportGroupNames()
 	c.Flags().StringVar(&flags.table, "csv", "", "Print one table as CSV: "+strings.Join(report.Tables, ", "))
-	c.Flags().StringVar(&flags.group, "group", "", "List the people of one group: "+strings.Join(groups, ", "))
-	c.Flags().IntVar(&flags.unusedDays, "unused-days", report.DefaultUnusedDays, "Days after which a person counts as not signed in")
+	c.Flags().StringVar(&flags.group, "group", "", "List the users in one group: "+strings.Join(groups, ", "))
+	c.Flags().IntVar(&flags.unusedDays, "unused-days", report.DefaultUnusedDays, "Days after which a user counts as inactive")
 	_ = c.RegisterFlagCompletionFunc("csv", cobra.FixedCompletions(report.Tables, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("group", cobra.FixedCompletions(groups, cobra.ShellCompDirectiveNoFileComp))
 	return c

@@ -23,13 +23,13 @@ func newAccountSuspensionCommands(o *connection) []*cobra.Command {
 		Example: "  strongroom account resume alice",
 	}, rowsFromAccountArgs, suspendOrResumeRows(&lifted, false))
 	resume.Flags().BoolVar(&lifted.Directory, "directory", false, "Lift the suspension that strongroom connect "+
-		"directory has made, instead of a manual suspension")
+		"directory applied, instead of a manual suspension")
 	resume.MarkFlagsMutuallyExclusive("directory", "propose")
 	return []*cobra.Command{
 		o.newBatchCommand(&cobra.Command{
 			Use:   "suspend [ACCOUNT...]",
 			Short: "Suspend an account at once",
-			Long:  "An enroller, the help desk or one operator can do it. The account's devices and phones are told.",
+			Long:  "An enroller, the help desk or one operator can do it. The account's devices and phones are notified.",
 			Example: `  strongroom account suspend alice
   strongroom account suspend --file leavers.csv --dry-run`,
 		}, rowsFromAccountArgs, suspendOrResumeRows(&wire.AccountSuspension{Suspended: true}, false)),
@@ -52,11 +52,11 @@ func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 	suspend := o.newBatchCommand(&cobra.Command{
 		Use:   "suspend [ACCOUNT] [CREDENTIAL...]",
 		Short: "Suspend credentials at once",
-		Long: "For a stolen phone. An enroller, the help desk or one operator can do it. The account's other credentials go on working.\n" +
+		Long: "For a stolen phone. An enroller, the help desk or one operator can do it. The account's other credentials keep working.\n" +
 			"The credentials that you name as arguments are suspended in one step: all, or none.",
 		Example: "  strongroom credential suspend alice x9d3hf6kq2wv7ran",
 	}, rowOf, suspendOrResumeRows(&request, true))
-	suspend.Flags().BoolVar(&request.Stolen, "stolen", false, "Also end all sessions, and have the next reset end whatever is added until then")
+	suspend.Flags().BoolVar(&request.Stolen, "stolen", false, "Also revoke all sessions, and have the next reset revoke any credential added until then")
 	return []*cobra.Command{
 		suspend,
 		o.newResumeCommand(&cobra.Command{

@@ -14,7 +14,7 @@ import (
 
 func newAuditCommand(o *connection) *cobra.Command {
 	c := newCommandGroup("audit", "Export, verify and archive the audit log", `
-export, policy, archive, keep and compare ask the cluster, with the certificate of an auditor. verify, report and receipt
+export, policy, archive, keep and compare query the cluster with an auditor's certificate. verify, report and receipt
 need no network; the small program strongroom-verify has them too.`,
 		newAuditPolicyCommand(o), newAuditExportCommand(o), newAuditVerifyCommand(o), newAuditReportCommand(o),
 		newAuditReceiptCommand(o), newAuditArchiveCommand(o), newAuditCompareCommand(o),
@@ -38,7 +38,7 @@ func newAuditPolicyCommand(o *connection) *cobra.Command {
 		Use:   "policy",
 		Short: "Print the keys that sign the log",
 		Long: `Prints the policy that the cluster proposes (C2SP tlog-policy): a majority of its nodes has to sign.
-Compare each key with what the owner of the node tells you in another way. Then keep the file where nobody else can
+Confirm each key with the node's owner, out of band. Then store the file where nobody else can
 write.`,
 		Example: "  strongroom audit policy >strongroom.policy",
 		RunE: o.runRequest(func(q request) (any, error) {
@@ -99,7 +99,7 @@ func newAuditReceiptCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "receipt FILE --policy FILE",
 		Short:   "Verify a receipt, and show its entry",
-		Long:    "Verifies a C2SP tlog-proof offline. Exit code 4: it is wrong.",
+		Long:    "Verifies a C2SP tlog-proof offline. Exit code 4: the receipt is invalid.",
 		Example: "  strongroom audit receipt receipt --policy strongroom.policy",
 		RunE: func(_ *cobra.Command, args []string) error {
 			v.Path, v.JSON = args[0], o.Format == "json"

@@ -51,9 +51,9 @@ func newAuditArchiveCommand(o *connection) *cobra.Command {
 		Short: "Store the entries of the log as rows in PostgreSQL or CockroachDB",
 		Long: `Stores the entries that the database doesn't have yet, each once. It verifies them first: the newest
 checkpoint has to satisfy the policy, and every entry has to be in the tree that was signed. If it is interrupted, run
-it again. It makes the tables if they don't exist. A new archive begins with the oldest entry that the nodes have.
+it again. It creates the tables if they don't exist. A new archive begins with the oldest entry that the nodes have.
 
-With an auditor's key, each run tells the cluster, which warns if no other run follows in time. The package's
+With an auditor's key, each run reports to the cluster, which warns if no other run follows in time. The package's
 strongroom-archive.timer runs the command each hour, and renews the key.
 
 --db is a URL or a list of KEY=VALUE. Missing parts come from PGHOST, PGSERVICE, PGSSLMODE and so on. A password
@@ -170,7 +170,7 @@ func newAuditArchiveCheckCommand(o *connection, f *archiveFlags) *cobra.Command 
 		Short: "Check the rows of an archive against the signed log",
 		Long: `Computes the root of each tree from the archived bytes, and compares it with the archived checkpoints,
 these with the policy, and every other column with the bytes. The message names the first wrong row. It needs no
-cluster, and only the right to read.
+cluster, and only read access.
 
 It also says whether the archive is complete for the period, and names each restore, deletion or unsigned end in it.
 Those don't change the exit code.`,

@@ -26,7 +26,7 @@ func newAuditCompareCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "compare FILE --policy FILE",
 		Short: "Find the events that a SIEM has lost or changed",
-		Long: `Compares the events in a file, one in each line, with the signed log. It prints the events that are missing or were
+		Long: `Compares the events in a file, one per line, with the signed log. It prints the events that are missing or were
 changed, so that you can give them to the SIEM again. Exit code 4: there are some, or the file has events that the log doesn't.
 
 It compares from the first event in the file to the last one. To find events that were lost before or after those, give --from

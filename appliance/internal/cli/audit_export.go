@@ -44,7 +44,7 @@ such as 2026-03-31T12:00:00Z, and belongs to the part; a day with all its hours.
 If the nodes have deleted old entries, an export without --from begins with the oldest that they have. With --db and
 --policy, it reads the SQL archive instead of the cluster.
 
-The log has pseudonyms in place of account names, except where a policy names an officer's account. With --names, an
+The log has pseudonyms instead of account names, except where a policy names an officer's account. With --names, an
 auditor whom operators have admitted with --names-of gets the names in a second file.
 
 If it is interrupted, run the same command again: it continues. --timeout is for each request.`,
@@ -76,7 +76,7 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&config.Out, "out", "", "Folder or .tar file to make")
+	f.StringVar(&config.Out, "out", "", "Folder or .tar file to create")
 	f.StringVar(&config.Asked.From, "from", "", "First index, day or time (default: the beginning of the log)")
 	f.StringVar(&config.Asked.To, "to", "", "Last index, day or time (default: the newest checkpoint)")
 	f.StringVar(&job.since, "since", "",

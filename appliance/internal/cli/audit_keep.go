@@ -19,7 +19,7 @@ func newAuditKeeperKeyCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "keeper-key FILE",
 		Short: "Create the key with which a keeper signs for its copy of the log",
-		Long: `Creates the private key, unless FILE has one, and prints the public key. Operators approve that with
+		Long: `Creates the private key, unless FILE contains one, and prints the public key. Operators approve that with
 strongroom log start-deleting. Unlike a client's key, it is never renewed.`,
 		Example: "  strongroom audit keeper-key keeper.key",
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -25,10 +25,10 @@ func newBackupCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "make FILE",
 		Short: "Create a backup",
-		Long: `Writes all accounts and the audit log to a new file, and reads the file back. Only hardware with the keys of the cluster can
-open it: the module of a node, or the safe. So keep the safe and its two PINs apart from the backups.
+		Long: `Writes all accounts and the audit log to a new file, and reads the file back. Only hardware with the cluster keys can
+decrypt it: a node's TPM or HSM, or the safe. So keep the safe and its two PINs apart from the backups.
 
-With --after, the file has all accounts, but only those log entries that the earlier backup lacks. Keep both files:
+With --after, the file contains all accounts, but only those log entries missing from the earlier backup. Keep both files:
 without the earlier one, a restore loses its log entries. After a restore or a rotation of the wrapping key, begin again
 without --after.`,
 		Example: `  strongroom backup make monday.backup
@@ -54,7 +54,7 @@ without --after.`,
 			return o.Print(summarizeBackup(args[0], made))
 		},
 	}
-	c.Flags().StringVar(&after, "after", "", "Earlier backup that has the older log entries")
+	c.Flags().StringVar(&after, "after", "", "Earlier backup that contains the older log entries")
 	_ = c.MarkFlagFilename("after")
 	return newCommandGroup("backup", "Create and verify backups", "", o.addConnectionFlags(c), o.addDrill(newVerifyBackupCommand(o.Terminal)))
 }
@@ -100,16 +100,16 @@ func newVerifyBackupCommand(t *term.Terminal) *cobra.Command {
 		Use:   "verify FILE...",
 		Short: "Check a backup on a node, or prove with the safe that it can be restored",
 		Long: `Reads the whole backup, and writes nothing of its content to the disk.
-If the backup was made with --after, name the earlier ones too. For backups that nodes have made by themselves, name the folder or
+If the backup was made with --after, name the earlier ones too. For scheduled backups, name the folder or
 s3://BUCKET/PREFIX. Then the command checks the newest one.
 
-With --safe, this is the recovery drill. Run it on the machine of your ceremonies. It asks for the safe's secrets, opens the backup
+With --safe, this is the recovery drill. Run it on your key ceremony machine. It asks for the safe's secrets, decrypts the backup
 in the safe, unwraps seeds there, and says who would have to sign a restore. It starts no cluster. If your cluster answers, the
 result goes into its log, and strongroom cluster status shows it.
 
-Without --safe, run it on a node of the cluster: strongroom serve can go on meanwhile. The node logs the check.
-Then the command refuses a state that this node hasn't signed. Run it on a different node from the one that made the backup: an attacker with
-root there can make a false one. Write down the SHA-256 of the state. Before a restore, operators compare it with the text that they sign.`,
+Without --safe, run it on a node of the cluster: strongroom serve can keep running. The node logs the check.
+Then the command rejects a state that this node hasn't signed. Run it on a different node from the one that made the backup: an attacker with
+root there can forge a backup. Write down the SHA-256 of the state. Before a restore, operators compare it with the text that they sign.`,
 		Example: `  strongroom backup verify monday.backup --safe /media/stick/safe
   strongroom backup verify monday.backup tuesday.backup --config n1.toml
   strongroom backup verify s3://backups/main --config n1.toml`,

@@ -25,16 +25,16 @@ func newInitCommand(t *term.Terminal, version string) *cobra.Command {
 		Long: `Prefer strongroom setup --pair on each node, and then strongroom cluster create on your own machine. This command
 needs the safe and the node's module in one machine, so it can't work with only one TPM in each machine.
 
-Makes the wrapping key of the cluster in the safe, and the other keys in the module of this node. Starts the key-usage
-log. The safe is a token apart from all nodes. Only it can pass the wrapping key on, so you need it again for each node that
+Generates the cluster's wrapping key in the safe, and the other keys in this node's TPM or HSM. Starts the audit
+log. The safe is a token separate from all nodes. Only it can distribute the wrapping key, so you need it again for each node that
 joins. The command reads the PIN of its security officer from the terminal without echo, or from stdin.
 
-Name the operators with their SSH public keys. Each makes a key with ssh-keygen -t ed25519, and gives away only the .pub file.
+Name the operators with their SSH public keys. Each generates a key with ssh-keygen -t ed25519, and shares only the .pub file.
 
 With three operators or more, two of them must approve a privileged operation. One operator is enough for a lab: then one
-person can do everything.
+operator can do everything.
 
-A data directory or a module that belongs to a cluster is refused. If it is interrupted, run the same command again:
+A data directory or a module that belongs to a cluster is rejected. If it is interrupted, run the same command again:
 it continues. Then start the node with strongroom serve.`,
 		Example: "  strongroom init --config n1.toml --safe safe.toml --trust-domain strongroom.example --operator alice=alice.pub " +
 			"--operator bob=bob.pub --operator carol=carol.pub",
@@ -63,13 +63,13 @@ func newJoinCommand(t *term.Terminal) *cobra.Command {
 		Short: "Join a cluster with a request file; prefer 'setup --pair'",
 		Long: `Prefer strongroom setup --pair: it configures this machine, and prints a pairing code for strongroom node admit.
 
-Makes the keys of this node in its module, and writes a request to join.json in the data directory. Give this file to
+Generates this node's keys in its TPM or HSM, and writes a request to join.json in the data directory. Give this file to
 an operator, who runs strongroom node admit join.json. When enough operators have approved exactly this request, run strongroom
-ceremony where the safe is. It wraps the keys of the cluster for this module alone. If this command is interrupted, run it again.
+ceremony where the safe is. It wraps the cluster keys for this module alone. If this command is interrupted, run it again.
 
-The file authority.pem is in the data directory of each node. It tells this node which cluster is the right one.
+The CA certificate authority.pem is in the data directory of each node. It authenticates the cluster to this node.
 
-When this node has joined, start it with strongroom serve. It gets a vote when it has caught up.`,
+When this node has joined, start it with strongroom serve. It becomes a voter when it has caught up.`,
 		Example: "  strongroom join --config n2.toml --peer https://n1.strongroom.example:7300 --authority authority.pem",
 		PreRunE: func(c *cobra.Command, _ []string) (err error) {
 			if peers, err = connect.NodeAddresses(peers); err != nil {
@@ -93,7 +93,7 @@ When this node has joined, start it with strongroom serve. It gets a vote when i
 		return bootstrap.Join(ctx, cfg, cfg.CommandLogger(t.Err), o, t.Say)
 	})
 	c.Flags().StringSliceVar(&peers, "peer", nil, "API address of a node of the cluster; can be repeated")
-	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
+	c.Flags().StringVar(&authority, "authority", "", "The cluster's CA certificate, authority.pem")
 	c.Flags().StringVar(&safeKey, "safe-key", "", safeKeyHelp)
 	c.Flags().StringVar(&certificate, "tpm-certificate", "", tpmCertificateHelp)
 	c.Flags().Var(newDurationFlag(&timeout, 24*time.Hour), "timeout", "Time to wait for the approval")
@@ -110,19 +110,19 @@ func newRestoreCommand(t *term.Terminal) *cobra.Command {
 		Long: `Prefer strongroom cluster restore for a backup: it needs no safe at the node. To restore a cluster from its last
 node, use this command.
 
-Do this only when most nodes are lost for good. Switch all others off first. If they come back, they stop
+Do this only when most nodes are lost permanently. Switch all others off first. If they come back, they stop
 as soon as a restored node reaches them.
 
 With backups: run it on a new node with an initialised token. If the backup was made with --after, name the earlier
 ones too.
-Without backups: run it on the last node that is left. The cluster then goes on with the disk of this node, and you need no safe.
-Give --safe all the same if you have its folder: operators.json there counts the restores.
+Without backups: run it on the surviving node. The cluster then continues with the disk of this node, and you need no safe.
+Give --safe anyway if you have its folder: operators.json there counts the restores.
 
-The first time, it writes a text that says what is lost. As many operators as must approve read and sign it:
+The first time, it writes a text that says what is lost. The required number of operators read and sign it:
 
   ssh-keygen -Y sign -n strongroom-act-v1 -f ~/.config/strongroom/alice/operator <begin-epoch.txt >alice.sig
 
-Then run it again, with each signature as --approval. It ends by saying what people will notice, and until when.
+Then run it again, with each signature as --approval. Finally, it prints what users will notice, and until when.
 Afterwards, start the node with strongroom serve, or with strongroom setup if you have the package, and let new ones join.`,
 		Example: `  strongroom restore monday.backup --config n4.toml --safe safe.toml
   strongroom restore monday.backup --config n4.toml --safe safe.toml --approval alice.sig --approval bob.sig
@@ -134,7 +134,7 @@ Afterwards, start the node with strongroom serve, or with strongroom setup if yo
 	})
 	f := c.Flags()
 	f.Var(safeFlag{&o.Safe.Path}, "safe", safeHelp+". The last node uses only its operators.json")
-	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; once for each")
+	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; can be repeated")
 	f.BoolVar(&o.Overrides, fence.OverrideFlag, false, overrideHelp)
 	f.StringVar(&o.Checkpoint, "checkpoint", "", checkpointHelp)
 	return c

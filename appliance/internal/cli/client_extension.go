@@ -33,7 +33,7 @@ func newClientReopenCommand(o *connection) *cobra.Command {
 	e := &extendCommand{connection: o, reopen: true, isDue: func(c wire.Client) bool { return machine.ClientState(c.State).Expired() }}
 	return e.addExtendFlags(&cobra.Command{
 		Use: "reopen [CLIENT...]", Short: "Propose to readmit suspended or expired clients",
-		Long: `Their present keys work again. An admission that has ended is extended by a year. One proposal takes up to 100 clients.
+		Long: `Their current keys work again. An expired admission is extended by a year. One proposal takes up to 100 clients.
 
 If a key may have been stolen, admit the client with a new key instead.`,
 		Example: `  strongroom client reopen spiffe://strongroom.example/tenant/acme/frontend/web-1
@@ -60,7 +60,7 @@ func (e *extendCommand) addExtendFlags(c *cobra.Command, all, which string) *cob
 	f.BoolVar(&e.all, all, false, which)
 	f.StringVar(&e.file, "file", "", "File with the SPIFFE ID of a client on each line; # begins a comment")
 	f.Var(newDurationFlag(&e.lifetime, 0), "lifetime", "How long from now the clients may renew their keys (default 8760h)")
-	f.Var(newDurationFlag(&e.keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default: as before)")
+	f.Var(newDurationFlag(&e.keyLifetime, 0), "key-lifetime", "Lifetime of each key, 2d to 366d (default: as before)")
 	addUntilSuspendedFlag(c, &e.untilSuspended)
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 && e.file == "" && !e.all {

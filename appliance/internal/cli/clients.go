@@ -24,7 +24,7 @@ import (
 
 func newClientCommand(o *connection) *cobra.Command {
 	return o.addConnectionFlags(newCommandGroup("client", "Manage API clients", `
-A client is a key that operators have let in. Front-ends ask whether somebody is the owner of an account, help desks read
+A client is a key that operators have admitted. Front-ends authenticate users, help desks read
 accounts, and auditors read the log.`,
 		newClientAdmitCommand(o),
 		newClientKeyCommand(o),
@@ -105,7 +105,7 @@ func newClientAdmitCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admit --role ROLE --name NAME (--public-key FILE | --out FOLDER)",
 		Short: "Propose to admit a client",
-		Long: `With --public-key, lets in the key that strongroom client key has made on the client's machine. With --out, makes a key
+		Long: `With --public-key, admits the key that strongroom client key generated on the client's machine. With --out, generates a key
 on this machine, and writes cert.pem, authority.pem and key.pem, which only its owner can read, to a folder.
 
 A key expires after seven days, or after --key-lifetime: have the client run strongroom client renew every day.
@@ -181,7 +181,7 @@ The admission expires after a year, or after --lifetime. For a service that shou
 	c.Flags().StringVar(&out, "out", "", "Folder for a new key and the certificates")
 	c.Flags().StringVar(&public, "public-key", "", "File with the client's public key (PKIX, PEM or DER)")
 	c.Flags().Var(newDurationFlag(&lifetime, 365*24*time.Hour), "lifetime", "How long the client may renew its key")
-	c.Flags().Var(newDurationFlag(&keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default 7d)")
+	c.Flags().Var(newDurationFlag(&keyLifetime, 0), "key-lifetime", "Lifetime of each key, 2d to 366d (default 7d)")
 	addUntilSuspendedFlag(c, &r.UntilSuspended)
 	for _, name := range []string{"role", "name"} {
 		_ = c.MarkFlagRequired(name)
@@ -193,7 +193,7 @@ The admission expires after a year, or after --lifetime. For a service that shou
 
 // addUntilSuspendedFlag adds the alternative to a command's --lifetime.
 func addUntilSuspendedFlag(c *cobra.Command, value *bool) {
-	c.Flags().BoolVar(value, "until-suspended", false, "Admit with no end date; the key still has to be renewed")
+	c.Flags().BoolVar(value, "until-suspended", false, "Admit with no expiry date; the key still has to be renewed")
 }
 
 // checkAdmissionFlags refuses an admission that both has an end date and has none.
@@ -209,7 +209,7 @@ func newClientKeyCommand(t *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "key FOLDER --authority FILE",
 		Short: "Create a client's key on its own machine, and print the public key",
-		Long: `Writes the client's credentials to a new folder. Give the public key to an operator. The text that the operators sign has
+		Long: `Writes the client's credentials to a new folder. Give the public key to an operator. The text that the operators sign contains
 its SHA-256: compare it with the one that this command shows.`,
 		Example: "  strongroom client key web-1 --authority authority.pem >web-1.pub",
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -228,7 +228,7 @@ its SHA-256: compare it with the one that this command shows.`,
 			return t.printPublicKey(public)
 		},
 	}
-	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
+	c.Flags().StringVar(&authority, "authority", "", "The cluster's CA certificate, authority.pem")
 	_ = c.MarkFlagRequired("authority")
 	_ = c.MarkFlagFilename("authority", "pem")
 	return c

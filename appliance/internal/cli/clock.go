@@ -24,10 +24,10 @@ func newClockCommand(t *term.Terminal) *cobra.Command {
 		Short: "Confirm this node's clock when the nodes no longer trust their time",
 		Long: `The nodes stop answering when they can't tell whether their clocks are right: after all clocks were stepped by more than two
 minutes, after all nodes were off for more than 18 days, or when they start at a time before the log's last entry. With wrong
-clocks, they would accept codes of another time.
+clocks, they would accept codes for the wrong time.
 
-Compare the clock of one node with a clock that you trust, and run this command there. All nodes whose clocks agree with it go
-on, without a restart. The command fails if this node still doesn't trust its clock after 15 seconds.`,
+Compare the clock of one node with a clock that you trust, and run this command there. All nodes whose clocks agree with it
+resume without a restart. The command fails if this node still doesn't trust its clock after 15 seconds.`,
 		Example: "  strongroom clock --config n1.toml",
 	}, func(ctx context.Context, cfg *config.Config) (any, error) {
 		shown := time.Now()

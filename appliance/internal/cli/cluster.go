@@ -26,8 +26,8 @@ func newClusterStatusCommand(o *connection) *cobra.Command {
 	var isStrict bool
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the nodes, and what needs an operator",
-		Long: `Asks each node about itself, so it also shows where the nodes disagree. Then lists the problems, worst first, each
+		Short: "Show the nodes, and any problems",
+		Long: `Queries each node, so it also shows where the nodes disagree. Then lists the problems, worst first, each
 with its fix. A problem of several nodes takes one line. With --output json, the field troubles lists it for each node.
 
 The section recovery says whether the cluster could be restored if all nodes were lost: proved, not proved, or no.

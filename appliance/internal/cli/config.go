@@ -56,7 +56,7 @@ func withNodeConfig(
 }
 
 func newConfigCommand(t *term.Terminal) *cobra.Command {
-	return newCommandGroup("config", "Check the configuration of a node, or print one to start from", "",
+	return newCommandGroup("config", "Check a node's configuration, or print an example", "",
 		newConfigCheckCommand(t),
 		newExampleCommand(t, "Print a commented configuration with every key", "  strongroom config example >n1.toml",
 			config.Example))
@@ -66,11 +66,11 @@ func newConfigCheckCommand(t *term.Terminal) *cobra.Command {
 	var withoutModule bool
 	c := withNodeConfig(t, &cobra.Command{
 		Use:   "check",
-		Short: "Check the configuration, the files that it names, and the module",
-		Long: `Run it as the user of the service, or as root if the module has a user of its own. It logs in to the module, so a
-wrong PIN costs one of the tries. The module is left as it is.
+		Short: "Check the configuration, the files that it names, and the TPM or HSM",
+		Long: `Run it as the service user, or as root if the module has its own user. It logs in to the module, so a
+wrong PIN counts towards its lockout. The module isn't changed.
 
-If a TPM has no cluster's keys yet, it also tests whether the TPM can run a node and rotate its keys. For that, it
+If a TPM holds no cluster keys yet, it also tests whether the TPM can run a node and rotate its keys. For that, it
 stores keys and NV indexes in the TPM, and removes them.`,
 		Example: "  strongroom config check --config n1.toml",
 	}, func(ctx context.Context, cfg *config.Config) (any, error) {
@@ -104,7 +104,7 @@ stores keys and NV indexes in the TPM, and removes them.`,
 			Warning string `json:"module_warning,omitzero"`
 		}{cfg.Path(), cfg.Node.ID, report.Module, true, report.Warning}, nil
 	})
-	c.Flags().BoolVar(&withoutModule, "without-module", false, "Leave out the module, try no PIN, and print only problems")
+	c.Flags().BoolVar(&withoutModule, "without-module", false, "Skip the TPM or HSM, try no PIN, and print only problems")
 	return c
 }
 

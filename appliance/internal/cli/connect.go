@@ -16,10 +16,10 @@ import (
 
 func newConnectCommand(o *connection) *cobra.Command {
 	c := newCommandGroup("connect", "Set up and run the portal, single sign-on, RADIUS and other connectors", `
-Describe your company in one file, and run strongroom connect apply: it sets up the connectors that the file names.
+Describe your deployment in company.toml, and run strongroom connect apply: it sets up the connectors that the file names.
 To configure a connector by hand, start from its own example, such as strongroom connect siem example.
 
-Each connector but sms is a client of the cluster with a key of its own. It runs on any machine that reaches the nodes.`,
+Each connector but sms is a client of the cluster with its own key. It runs on any machine that reaches the nodes.`,
 		newConnectSetupCommand(o), newConnectInstallCommand(o.Terminal)) // both are hidden
 
 	addHelpSection(c, "Getting started",
@@ -63,14 +63,14 @@ func newConnectorCommand(t *term.Terminal, k connect.Connector) *cobra.Command {
 	var trial connect.Trial
 	check := &cobra.Command{
 		Use: "check", Short: "Check the configuration, its files, and any LDAP servers",
-		Long: `It listens nowhere and changes nothing, so it can run beside the connector. With a table [ldap], it tries each server.
+		Long: `It opens no port and changes nothing, so it can run beside the connector. With an [ldap] section, it tests each server.
 For the configuration of the package's service, it also names the files that the service's user can't read.
-The line not_checked names the servers that it hasn't tried, and the cluster if that is unreachable or refuses the key.
+The line not_checked names the servers that it hasn't tested, and the cluster if that is unreachable or rejects the key.
 Without the cluster's answer, ok is "not checked"; in JSON it is true, because no fault was found. The table critical
 lists what stops all sign-ins to an application.
 
 Exit code 78: the configuration is wrong. 1: a server has failed, or a group, a rule or the policy keeps the connector
-from working. 4: the person of --name may not sign in.`,
+from working. 4: the user in --name is denied access.`,
 		Example: fmt.Sprintf("  strongroom connect %s check --config %[1]s.toml", k.Name),
 		RunE: func(c *cobra.Command, _ []string) error {
 			trial.Config = path
@@ -81,7 +81,7 @@ from working. 4: the person of --name may not sign in.`,
 			return cmp.Or(t.Print(result), err)
 		},
 	}
-	check.Flags().StringVar(&trial.Name, "name", "", "Show the person whom this name finds in [ldap], their groups and their account")
+	check.Flags().StringVar(&trial.Name, "name", "", "Show the user with this login in [ldap], their groups and their account")
 	check.Flags().BoolVar(&trial.Offline, "offline", false, "Only read the files, without contacting any server")
 	check.MarkFlagsMutuallyExclusive("name", "offline")
 	for _, c := range []*cobra.Command{c, check} {
@@ -97,7 +97,7 @@ func newSMSCommand(t *term.Terminal) *cobra.Command {
 	var voice bool
 	test := &cobra.Command{
 		Use: "test", Short: "Send a test message through each provider",
-		Long:    "It needs no cluster, and can run beside the connector. It prints the answer of each provider that refuses.",
+		Long:    "It needs no cluster, and can run beside the connector. It prints the response of each provider that rejects the message.",
 		Example: "  strongroom connect sms test --to +12025550123",
 		RunE: func(c *cobra.Command, _ []string) error {
 			hardenAndCreateLogger(t, connect.SMS)
@@ -110,7 +110,7 @@ func newSMSCommand(t *term.Terminal) *cobra.Command {
 	}
 	test.Flags().StringVar(&path, "config", "/etc/strongroom/sms.toml", "Configuration of the connector (TOML)")
 	test.Flags().StringVar(&to, "to", "", "Phone number, with + and the country code")
-	test.Flags().BoolVar(&voice, "voice", false, "Call instead of sending a text")
+	test.Flags().BoolVar(&voice, "voice", false, "Call instead of sending an SMS")
 	_ = test.MarkFlagFilename("config", "toml")
 	_ = test.MarkFlagRequired("to")
 	c := newConnectorCommand(t, connect.SMS)

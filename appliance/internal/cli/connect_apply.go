@@ -24,13 +24,13 @@ func newConnectPlanCommand(o *connection) *cobra.Command {
 	x := &companyCommand{connection: o, apply: company.Apply{IsDryRun: true}}
 	c := &cobra.Command{
 		Use:   "plan",
-		Short: "Show how the servers and the tenant differ from the company's file",
+		Short: "Show how the servers and the tenant differ from company.toml",
 		Long: `Run it as an operator. It prints one line for each change that apply would make, and makes none. Through ssh, each server
-with a change tries its new settings. The last lines say who gains and who loses access.
+with a change tests its new settings. The last lines say who gains and who loses access.
 
 With --from, it first writes the file for a tenant that was set up by hand.
 
-Exit code 0: nothing differs. 5: something does. 78: the file is wrong. 1: a server has failed. See "A company in one file" in company.md.`,
+Exit code 0: nothing differs. 5: something does. 78: the file is wrong. 1: a server has failed. See "Configure with company.toml" in company.md.`,
 		Example: "  strongroom connect plan\n  strongroom connect plan --tenant acme --from root@2fa.acme.example,root@radius.acme.example",
 	}
 	c.Flags().StringSliceVar(&x.export.Servers, "from", nil, "Write a new file from the connectors on these servers, each USER@HOST or local")
@@ -46,29 +46,29 @@ Exit code 0: nothing differs. 5: something does. 78: the file is wrong. 1: a ser
 func newConnectApplyCommand(o *connection) *cobra.Command {
 	return (&companyCommand{connection: o}).addSharedFlags(&cobra.Command{
 		Use:   "apply",
-		Short: "Apply the company's file to the servers and the tenant",
-		Long: `Run it as an operator. Through ssh, it tries the new settings, and makes the keys and the secrets that are missing. If the
-cluster has to change, it first closes what the new policy must not open. Then it opens one proposal and stops. Run it again
+		Short: "Apply company.toml to the servers and the tenant",
+		Long: `Run it as an operator. Through ssh, it tests the new settings, and generates any missing keys and secrets. If the
+cluster has to change, it first blocks access that the new policy must not grant. Then it opens one proposal and stops. Run it again
 after the approval: it then writes the configurations, and restarts one service at a time. After a failure, run it again too.
 
 Exit code 4: it needs --open, --allow-pause or --overwrite-edits. 78: the file is wrong.
-See "A company in one file" in company.md.`,
+See "Configure with company.toml" in company.md.`,
 		Example: "  strongroom connect apply\n  strongroom connect apply --secret ldap.secret=new.password",
 	})
 }
 
 func newConnectExampleCommand(t *term.Terminal) *cobra.Command {
-	return newExampleCommand(t, "Print a company's file to start from", "  strongroom connect example >company.toml", company.Example)
+	return newExampleCommand(t, "Print an example company.toml", "  strongroom connect example >company.toml", company.Example)
 }
 
 func (x *companyCommand) addSharedFlags(c *cobra.Command) *cobra.Command {
 	c.RunE = x.run
 	flags := c.Flags()
-	flags.StringVar(&x.file, "file", company.DefaultFile, "The company's file (TOML)")
-	flags.StringArrayVar(&x.apply.Secrets, "secret", nil, "Secret for all servers that use it, NAME=FILE with a file of mode 600; once for each")
-	flags.StringSliceVar(&x.apply.Open, "open", nil, "Confirm a change that can give somebody more access; "+
+	flags.StringVar(&x.file, "file", company.DefaultFile, "Path of company.toml")
+	flags.StringArrayVar(&x.apply.Secrets, "secret", nil, "Secret for all servers that use it, NAME=FILE with a file of mode 600; can be repeated")
+	flags.StringSliceVar(&x.apply.Open, "open", nil, "Confirm a change that can give a user more access; "+
 		"use the name that plan prints")
-	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that somebody has edited on a server")
+	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that were edited on a server")
 	flags.BoolVar(&x.apply.AllowPause, "allow-pause", false, "Turn off what plan marks with PAUSE, until after the approval")
 	flags.BoolVar(&x.apply.SetWebhook, "set-webhook", false, setWebhookHelp)
 	_ = c.MarkFlagFilename("file", "toml")

@@ -17,9 +17,9 @@ func newDirectoryCommand(t *term.Terminal) *cobra.Command {
 	var options dirsync.Options
 	var dryRun bool
 	run := withSynchroniser(t, &cobra.Command{
-		Use: "run", Short: "Synchronise once, or show what would be done",
-		Long: `It can run beside the service. If more than ten people, and more than a tenth of all, seem to have left, it changes nothing, and
-ends with exit code 4. Then look at them with --dry-run, and confirm their number with --allow-departures.`,
+		Use: "run", Short: "Run the directory sync once, or show what would be done",
+		Long: `It can run beside the service. If more than ten users, and more than a tenth of all, seem to have left, it changes nothing, and
+exits with code 4. Then review them with --dry-run, and confirm their number with --allow-departures.`,
 		Example: "  strongroom connect directory run --dry-run\n  strongroom connect directory run --allow-departures 300",
 	}, func(ctx context.Context, s *dirsync.Synchroniser) error {
 		if dryRun {
@@ -28,12 +28,12 @@ ends with exit code 4. Then look at them with --dry-run, and confirm their numbe
 		return synchroniseOnce(ctx, t, s, options)
 	})
 	run.Flags().BoolVar(&dryRun, "dry-run", false, "Print what would be done, and change nothing")
-	run.Flags().IntVar(&options.AllowDepartures, "allow-departures", 0, "Go on if at most this many people have left, although that is a mass departure")
+	run.Flags().IntVar(&options.AllowDepartures, "allow-departures", 0, "Continue if at most this many users have left, even if that counts as a mass departure")
 	c := newConnectorCommand(t, connect.Directory)
 	c.AddCommand(run, withSynchroniser(t, &cobra.Command{
-		Use: "list", Short: "List the accounts that officers have to link to people, as CSV",
-		Long: `It changes nothing. Officers read the list, and sign it with strongroom account link. A row with a note is doubtful, and is left
-out until somebody removes the note.`,
+		Use: "list", Short: "List the accounts that officers have to link to users, as CSV",
+		Long: `It changes nothing. Officers read the list, and sign it with strongroom account link. A row with a note is uncertain, and is
+skipped until the note is removed.`,
 		Example: "  strongroom connect directory list >people.csv",
 	}, func(ctx context.Context, s *dirsync.Synchroniser) error { return printLinks(ctx, t, s) }))
 	return c

@@ -26,12 +26,12 @@ func newExplainCommand(t *term.Terminal) *cobra.Command {
 	var question connect.Question
 	var path, address, draft string
 	c := &cobra.Command{
-		Use: "explain", Short: "Explain why a person may or may not sign in to an application",
-		Long: `Prints the person's groups, why each access rule matches or not, and which of their second factors count. Run it on
-the server whose connector has the application; for PAM, give --config. It needs no password, changes nothing, and no
-phone rings.
+		Use: "explain", Short: "Explain why a user may or may not sign in to an application",
+		Long: `Prints the user's groups, why each access rule matches or not, and which of their second factors count. Run it on
+the server whose connector has the application; for PAM, give --config. It needs no password, changes nothing, and sends
+no push notification.
 
-Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
+Exit code 4: the user is denied access. 78: the configuration is wrong.`,
 		Example: `  strongroom connect explain --name ann --application vpn --address 203.0.113.7
   strongroom connect explain --name ann --application wiki --file acme.toml`,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
@@ -60,11 +60,11 @@ Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
 			return cmp.Or(t.Print(explanation), err)
 		},
 	}
-	c.Flags().StringVar(&question.Name, "name", "", "The name that the person types")
+	c.Flags().StringVar(&question.Name, "name", "", "The user's login name")
 	c.Flags().StringVar(&question.Application, "application", wire.MyAccount, "The id of an OpenID client, or the service of another connector")
 	c.Flags().IntVar(&question.Gateway, "gateway", 1, "Which of several gateways with this service, in the order of the file")
-	c.Flags().StringVar(&address, "address", "", "The person's IP address (default: unknown)")
-	c.Flags().StringVar(&draft, "file", "", "Try the rules and the policy of this file before they are signed")
+	c.Flags().StringVar(&address, "address", "", "The user's IP address (default: unknown)")
+	c.Flags().StringVar(&draft, "file", "", "Test the rules and the policy of this file before they are signed")
 	c.Flags().StringVar(&path, "config", "", "Configuration of the application's connector (default: those of the package)")
 	_ = c.MarkFlagRequired("name")
 	_ = c.MarkFlagFilename("config", "toml")

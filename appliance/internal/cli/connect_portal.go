@@ -28,11 +28,11 @@ func newTokenKeyCommand(t *term.Terminal) *cobra.Command {
 	var request connect.PortalKeyRequest
 	c := &cobra.Command{
 		Use: "key [FILE]", Short: "Create the key that signs ID tokens, or schedule the next one",
-		Long: `It makes the key in the TPM or token of [oidc.module], and writes its public half into public_keys_dir. With FILE, it writes
+		Long: `Generates the key in the TPM or HSM of [oidc.module], and writes its public key into public_keys_dir. With FILE, it writes
 a private key there instead, for token_keys_file.
 
 A portal's first key signs at once. A later one is published now, and signs in three days. Copy the file to all portals within
-a day; they need no restart. While a key is planned, this command only shows it.`,
+a day; they need no restart. While a key is scheduled, this command only shows it.`,
 		Example: "  strongroom connect portal key\n  strongroom connect portal key /etc/strongroom/portal-tokens.pem",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -73,9 +73,9 @@ func makeModuleTokenKey(t *term.Terminal, request connect.PortalKeyRequest) erro
 
 func newTextsCommand(t *term.Terminal) *cobra.Command {
 	return &cobra.Command{
-		Use: "texts LANGUAGE", Short: "Print a file of texts to start from, to change some or to add a language",
-		Long: `LANGUAGE is a tag such as de, it or pt-BR. Save the file under that name in the folder that texts_dir names. It has the texts
-of the pages, the app, pushes, mails and text messages.`,
+		Use: "texts LANGUAGE", Short: "Print a translation file, to customise texts or add a language",
+		Long: `LANGUAGE is a tag such as de, it or pt-BR. Save the file under that name in the folder that texts_dir names. It contains the texts
+of the pages, the app, push notifications, emails and SMS.`,
 		Example: "  strongroom connect portal texts de >/etc/strongroom/texts/de.toml",
 		RunE: func(_ *cobra.Command, args []string) error {
 			example, err := texts.Example(args[0])
@@ -90,7 +90,7 @@ of the pages, the app, pushes, mails and text messages.`,
 func newPushKeyCommand(t *term.Terminal) *cobra.Command {
 	return &cobra.Command{
 		Use: "push-key FILE", Short: "Create the VAPID key for push notifications to trusted devices",
-		Long: `Copy the file to all portals. If it exists, this command only shows its public key: with a new key, no device rings until
+		Long: `Copy the file to all portals. If it exists, this command only shows its public key: with a new key, no device gets push notifications until
 its app is opened again.`,
 		Example: "  strongroom connect portal push-key /etc/strongroom/push.pem",
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -17,7 +17,7 @@ import (
 	"strongroom.internal/appliance/internal/node/module"
 )
 
-const setWebhookHelp = "Point the tenant's webhook for the front-end to the portal, also if it leads elsewhere"
+const setWebhookHelp = "Point the tenant's front-end webhook to the portal, even if it points elsewhere"
 
 func newConnectSetupCommand(o *connection) *cobra.Command {
 	s := &company.Setup{}
@@ -26,18 +26,18 @@ func newConnectSetupCommand(o *connection) *cobra.Command {
 		Short:  "Set up connectors by answering questions; prefer 'connect apply'",
 		Hidden: true,
 		Long: `Prefer strongroom connect apply, with a file from strongroom connect example. This command sets up only the portal,
-RADIUS and the synchronisation.
+RADIUS and the directory sync.
 
 Run it as an operator. It asks about your company, your directory and your mail server. On each connector's server,
-through ssh, it writes the configuration, makes the secrets and the key, and tries the directory and the mail server. Then it
+through ssh, it writes the configuration, generates the secrets and the key, and tests the directory and the mail server. Then it
 opens one proposal for the keys, the tenant's policy and its webhook, and prints the next commands. It starts no service.
 
-It also writes company.toml. Add the help desk, applications and rules there, and go on with strongroom connect apply.
+It also writes company.toml. Add the help desk, applications and rules there, and continue with strongroom connect apply.
 
-Each question is also a flag. Without a terminal, or with --yes, it asks only for passwords that a server lacks, on stdin.
+Each question is also a flag. Without a terminal, or with --yes, it asks only for passwords that are missing on a server, on stdin.
 
 Run it again after a failure, or to change an answer. It keeps keys, secrets, and configurations that you have edited, and opens no
-second proposal for the same change. See "Answer questions instead" in company.md.`,
+second proposal for the same change. See "Use the setup wizard" in company.md.`,
 		Example: "  strongroom connect setup\n  strongroom connect setup --ldap-url ldaps://dc2.acme.example --yes",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.runConnectSetup(c, s) },
 	}
@@ -49,11 +49,11 @@ second proposal for the same change. See "Answer questions instead" in company.m
 	flags.StringVar(&s.LDAPPasswordFile, "ldap-password-file", "", "File of mode 600 with the password of --ldap-user")
 	flags.StringVar(&s.SMTPPasswordFile, "smtp-password-file", "",
 		"File of mode 600 with the password of --smtp-user, or the application's client secret")
-	flags.StringArrayVar(&s.Officers, "officer", nil, "Officer and the file with their SSH public key, NAME=FILE.pub; once for each")
+	flags.StringArrayVar(&s.Officers, "officer", nil, "Officer and the file with their SSH public key, NAME=FILE.pub; can be repeated")
 	flags.BoolVar(&s.SetWebhook, "set-webhook", false, setWebhookHelp)
-	flags.StringVar(&s.File, "file", "", "The company's file to write (default: company.toml beside --answers)")
-	flags.BoolVar(&s.WriteOnly, "write-only", false, "Write the company's file, and change neither a server nor the cluster")
-	flags.StringVar(&s.AnswersFile, "answers", "connect-setup.toml", "File that keeps the answers for the next run")
+	flags.StringVar(&s.File, "file", "", "File to write (default: company.toml beside --answers)")
+	flags.BoolVar(&s.WriteOnly, "write-only", false, "Write company.toml, and change neither a server nor the cluster")
+	flags.StringVar(&s.AnswersFile, "answers", "connect-setup.toml", "File that stores the answers for the next run")
 	return o.addConnectionFlags(c)
 }
 

@@ -63,11 +63,11 @@ func (o *connection) addConnectionFlags(c *cobra.Command) *cobra.Command {
 func (o *connection) addRequestFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
 	f.StringVar(&o.idempotencyKey, "idempotency-key", "",
-		"Repeat a request safely: for ten minutes, the same key gets the same answer (default: a new key)")
+		"Retry a request safely: for ten minutes, the same key gets the same response (default: a new key)")
 	f.StringVar(&o.stepUp, "step-up", "", "Id of a sign-in with --purpose change that was just verified, "+
 		"as proof of a fresh second factor")
 	f.StringVar(&o.tenantHeader, "tenant", "", "Tenant of the accounts; only operators and officers need it")
-	f.BoolVar(&o.byLogin, "by-login", false, "Treat each ACCOUNT as a person's login, and find their account")
+	f.BoolVar(&o.byLogin, "by-login", false, "Treat each ACCOUNT as a user's login, and find their account")
 	return o.addConnectionFlags(c)
 }
 

@@ -31,8 +31,8 @@ func newConsoleCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "console",
 		Short: "Monitor the cluster in your browser",
-		Long: `Serves the console on this machine until Ctrl-C, and opens it. It asks the cluster with your key, as an operator or an
-auditor, so the browser needs no certificate. The console only reads. An operator's session ends after 12 hours.
+		Long: `Serves the console on this machine until Ctrl-C, and opens it. It queries the cluster with your key, as an operator or an
+auditor, so the browser needs no certificate. The console is read-only. An operator's session expires after 12 hours.
 
 Each link works once, and the command then prints the next one. On another machine, give --listen a port, and forward it with
 ssh -L.

@@ -13,8 +13,8 @@ import (
 func newCredentialCommand(o *connection) *cobra.Command {
 	var change wire.CredentialChange
 	c := o.addRequestFlags(newCommandGroup("credential", "Manage the credentials of an account", `
-A credential is anything that can prove something for an account: a device, an authenticator app, a passkey, a phone, a
-trusted browser, an app password, backup codes or a recovery key. People add passkeys in a browser.`,
+A credential is anything that authenticates an account's owner: a device, an authenticator app, a passkey, a phone, a
+trusted browser, an app password, backup codes or a recovery key. Users add passkeys in a browser.`,
 		newCredentialAddCommand(o),
 		&cobra.Command{
 			Use:     "list ACCOUNT",
@@ -74,9 +74,9 @@ password needs that only if protection is on. Secrets are shown once, alone on s
 		command: cobra.Command{
 			Use:   "authenticator ACCOUNT",
 			Short: "Add an authenticator app, and show its seed once",
-			Long: `Prints an otpauth URI. Everybody who sees it can make codes. The policy has to allow it:
-allow_reveal. With --output json, the answer also has a QR code (SVG). To add a seed that exists, see strongroom
-account import. The seed doesn't count as a factor until its first right code: strongroom account verify ACCOUNT.`,
+			Long: `Prints an otpauth URI. Anyone who sees it can generate codes. The policy has to allow it:
+allow_reveal. With --output json, the response also contains a QR code (SVG). To add an existing seed, see strongroom
+account import. The seed doesn't count as a factor until its first correct code: strongroom account verify ACCOUNT.`,
 			Example: `  strongroom credential add authenticator alice --issuer "Example Bank"`,
 		},
 		details: &authenticator,
@@ -99,7 +99,7 @@ account import. The seed doesn't count as a factor until its first right code: s
 		command: cobra.Command{
 			Use:   "app-password ACCOUNT",
 			Short: "Add a password for a program that can't ask for a code, and show it once",
-			Long: `The password opens its service without a second factor. The policy has to allow it:
+			Long: `The password grants access to its service without a second factor. The policy has to allow it:
 allow_app_passwords. --expires-at also takes a duration from now.`,
 			Example: "  strongroom credential add app-password alice --name Mail --service imap --expires-at 8760h",
 		},
@@ -109,8 +109,8 @@ allow_app_passwords. --expires-at also takes a duration from now.`,
 		command: cobra.Command{
 			Use:   "backup-codes ACCOUNT",
 			Short: "Create ten backup codes, and show them once",
-			Long: `Each code works once, also on a locked account: strongroom account verify ACCOUNT --proof backup_code. A new set
-ends the old one. It always needs a fresh second factor in --step-up.`,
+			Long: `Each code works once, even on a locked account: strongroom account verify ACCOUNT --proof backup_code. A new set
+revokes the old one. It always needs a fresh second factor in --step-up.`,
 			Example: "  strongroom credential add backup-codes alice --step-up mfzgk5dfon2gs3th",
 		},
 		prepare: func(r *wire.NewCredential) error { r.BackupCodes = true; return nil },
@@ -132,8 +132,8 @@ func newCredentialAddDeviceCommand(o *connection) *cobra.Command {
 		command: cobra.Command{
 			Use:   "device ACCOUNT --public-key FILE",
 			Short: "Add a trusted device by its public key",
-			Long: `The device makes a P-256 key. The answer has the device's certificate, and its seed, sealed to that
-key: only the device can open it. It is JSON, for the device.`,
+			Long: `The device generates a P-256 key. The response contains the device's certificate, and its seed, sealed to that
+key: only the device can decrypt it. It is JSON, for the device.`,
 			Example: `  strongroom credential add device alice --public-key phone.pem --name "Alice's phone"`,
 		},
 		details: &device,
@@ -163,8 +163,8 @@ func newCredentialConfirmCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "confirm ACCOUNT CREDENTIAL",
 		Short: "Confirm a phone with its code, or resynchronise an authenticator",
-		Long: `Reads the code that was sent to a phone from stdin. With --resynchronise, it reads two codes that an
-authenticator showed one after the other, each on a line. Wrong codes are charged to the account.`,
+		Long: `Reads the code that was sent to a phone from stdin. With --resynchronise, it reads two consecutive codes from an
+authenticator, one per line. Wrong codes count towards the account's lockout.`,
 		Example: `  strongroom credential confirm alice k2v5qhxn7ayd3wcr
   strongroom credential confirm alice c4tq7m2zyh5wn8kd --resynchronise`,
 		PreRunE: func(*cobra.Command, []string) (err error) {

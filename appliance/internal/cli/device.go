@@ -21,7 +21,7 @@ import (
 
 func newDeviceCommand(o *connection) *cobra.Command {
 	return o.addRequestFlags(newCommandGroup("device", "Act as a trusted device: show codes, and allow or deny sign-ins", `
-FOR TRIALS AND TESTS: the key of this device is in a file, in clear. A real device keeps its key in hardware.
+FOR TRIALS AND TESTS: the key of this device is in an unencrypted file. A real device keeps its key in hardware.
 
 Try a whole sign-in in two terminals. In the first one, be Alice's phone:
 
@@ -80,7 +80,7 @@ func newDeviceEnrolCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "enrol ACCOUNT --out FILE",
 		Short: "Create a trusted device, and add it to an account",
-		Long: `Makes a key and keeps it in a file. With --sign-in, it reads the code of that sign-in from stdin: if
+		Long: `Generates a key and stores it in a file. With --sign-in, it reads the code of that sign-in from stdin: if
 the code is right, the sign-in is accepted and the device is trusted, in one step.`,
 		Example: `  strongroom device enrol alice --out phone.json
   strongroom device enrol alice --sign-in mfzgk5dfon2gs3th --out mac.json`,
@@ -162,10 +162,10 @@ func newDeviceAnswerCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "answer FILE",
 		Short: "Wait for sign-ins, ask Allow or Don't Allow, and show the code",
-		Long: `Waits until somebody signs in elsewhere, and asks about it. Type allow or deny; or not_me, if somebody
-else knows the password. After allow, it prints the code for the sign-in. Ctrl-C ends it.
+		Long: `Waits until someone signs in elsewhere, and asks about it. Type allow or deny; or not_me, if someone
+else knows the password. After allow, it prints the code for the sign-in. Ctrl-C stops it.
 
-The front-end's certificate carries the notices and the signed decisions, as a real front-end does.`,
+The front-end's certificate relays the notices and the signed decisions, as a real front-end does.`,
 		Example: "  strongroom device answer phone.json\n  echo allow | strongroom device answer phone.json --count 1",
 		RunE: func(c *cobra.Command, args []string) error {
 			d, err := readDeviceFile(args[0])

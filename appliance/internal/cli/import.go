@@ -16,8 +16,8 @@ import (
 	"strongroom.internal/hsm/otp/tokenfile"
 )
 
-const importHelp = `Reads a file that another system wrote, and adds each token to its account.
-The manual's page import-formats.md has the formats, with examples; a table can also be an .xlsx workbook.
+const importHelp = `Reads a file that another system exported, and adds each token to its account.
+The manual's page import-formats.md describes the formats, with examples; a table can also be an .xlsx workbook.
 The import needs the key of a front-end, and the policy has to allow it:
 allow_import for tokens, allow_two_step_import for phones.
 
@@ -29,17 +29,17 @@ columns account, and serial, label or column. --account-from takes the serial nu
 with the user's name as the name of the account. With a directory, give --by-login and a --client-config with [ldap]:
 then these names are logins, UPNs or DOMAIN\name, and each token goes to the account that its owner signs in to.
 
-To give out key fobs, choose one with --serial, or those of a table with --skip-stock. An account that has a factor
+To assign key fobs, choose one with --serial, or those of a table with --skip-stock. An account that has a factor
 needs --step-up or --invitations. So does one that has lost its last factor, if it is managed, or lost that factor
 without a step-up less than removal_days ago. If the policy has signed_step_ups, --step-up doesn't work. A key fob that
-came back goes to its next owner once the former one no longer has it; an HOTP token then needs --codes.
+was returned goes to its next owner once the former one no longer has it; an HOTP token then needs --codes.
 
-If the import is interrupted, run the same command again: a journal in ~/.local/state/strongroom has what was done. It
+If the import is interrupted, run the same command again: a journal in ~/.local/state/strongroom records the progress. It
 belongs to the content of the file, the tenant and the cluster: don't import one file on two machines.
 
 The report has one line of JSON for each row: row, line, account, serial, outcome (imported, imported-before, ready,
 bad, refused, unknown, left), credential, reason, and notes on what was guessed or left out. Without --report, the
-rows go to stdout. Neither has secrets. The file has: destroy it when you have no more tokens to give out.`
+rows go to stdout. Neither contains secrets. The token file does: destroy it when you have no more tokens to assign.`
 
 func newAccountImportCommand(o *connection) *cobra.Command {
 	i := &bulk.FileImport{Terminal: o.Terminal, Connect: o.connectImporter}
@@ -88,19 +88,19 @@ func newAccountImportCommand(o *connection) *cobra.Command {
 	f.StringVar(&i.Serial, "serial", "", "Import only the token with this serial number")
 	f.BoolVar(&i.SkipStock, "skip-stock", false, "Skip the tokens that --accounts assigns to nobody")
 	f.StringVar(&invitations, "invitations", "", "File with the links of the accounts' invitations, or with the token of one")
-	f.BoolVar(&i.AskCodes, "codes", false, "With --serial: read two codes in a row of an HOTP token, and begin after them")
-	f.BoolVar(&i.SameSerial, "same-serial", false, "Give out a token although another account has another one with its serial number")
+	f.BoolVar(&i.AskCodes, "codes", false, "With --serial: read two consecutive codes from an HOTP token, and begin after them")
+	f.BoolVar(&i.SameSerial, "same-serial", false, "Assign a token even if another account has a different token with its serial number")
 	f.BoolVar(&i.Create, "create-accounts", false, "Create accounts that don't exist")
 	f.BoolVar(&i.Beside, "beside-existing", false, "Add tokens to accounts that have one with the same parameters")
 	f.BoolVar(&i.SkipBad, "skip-bad", false, "Import the good rows even if there are bad ones")
-	f.BoolVar(&i.DryRun, "dry-run", false, "Change nothing, and say what would be done")
+	f.BoolVar(&i.DryRun, "dry-run", false, "Show what would be done, without changing anything")
 	f.BoolVar(&i.Incomplete, "incomplete", false, "Accept a migration from which some QR codes are missing")
 	f.StringVar(&i.KeyFile, "key-file", "", "File with the pre-shared key of a PSKC file, in hexadecimal")
 	f.StringVar(&i.PasswordFile, "password-file", "", "File with the password of a PSKC file, in its first line")
 	f.StringVar(&policyCredentials, "policy-credentials", "",
 		"Credentials of an operator or auditor, to check the rows against the policy first")
 	f.StringVar(&i.ReportFile, "report", "", "Write a line of JSON for each row to this file")
-	f.StringVar(&i.JournalFile, "journal", "", "File that remembers what was done")
+	f.StringVar(&i.JournalFile, "journal", "", "File that records the import's progress")
 	f.IntVar(&i.Concurrency, "concurrency", bulk.DefaultConcurrency, "Number of accounts to work on at a time")
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(names, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("account-from",

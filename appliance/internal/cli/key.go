@@ -23,14 +23,14 @@ func newKeyCommand(o *connection) *cobra.Command {
 	rotate := &cobra.Command{
 		Use:   "rotate --safe FILE",
 		Short: "Propose a new version of the wrapping key, or of all keys",
-		Long: `The new version is for all nodes that are members now. When operators have approved it, strongroom ceremony makes it, and
+		Long: `The new version is for all nodes that are members now. When operators have approved it, strongroom ceremony generates it, and
 re-wraps all seeds.
 
-With --all, the authority, the device-trust key, the code key and the pepper are rotated too, and trusted browsers need a code once
+With --all, the CA, the device-trust key, the code key and the pepper are rotated too, and trusted browsers need a code once
 more. If a node was stolen, remove it, and name it with --stolen.
 
-The command shows the key of the safe. Give it to the other operators. They compare it with the text before they sign: whoever has
-another safe approved can read all seeds.`,
+The command shows the key of the safe. Give it to the other operators. They compare it with the text before they sign: anyone who gets
+a different safe approved can read all seeds.`,
 		Example: "  strongroom key rotate --safe safe.toml\n  strongroom key rotate --safe safe.toml --stolen n3",
 		RunE: o.runRequest(func(q request) (_ any, err error) {
 			defer func() { err = errors.Join(err, s.Close()) }()
@@ -63,18 +63,18 @@ another safe approved can read all seeds.`,
 		}),
 	}
 	addSafeFlag(rotate, &s.Path)
-	rotate.Flags().BoolVar(&next.All, "all", false, "Also rotate the authority, the device-trust key, the code key and the pepper")
-	rotate.Flags().StringSliceVar(&next.Stolen, "stolen", nil, "Removed `node` that was stolen; implies --all, and marks the present credentials as exposed")
+	rotate.Flags().BoolVar(&next.All, "all", false, "Also rotate the CA, the device-trust key, the code key and the pepper")
+	rotate.Flags().StringSliceVar(&next.Stolen, "stolen", nil, "Removed `node` that was stolen; implies --all, and marks the current credentials as exposed")
 	var retirement wire.Retirement
 	retire := &cobra.Command{
 		Use:   "retire VERSION",
-		Short: "Propose to destroy an old version of the wrapping key, or to retire the old authority",
-		Long: `It is refused while anything is sealed under this version. When operators have approved it, all nodes destroy it. Make a
+		Short: "Propose to destroy an old version of the wrapping key, or to retire the old CA",
+		Long: `Fails while anything is still encrypted under this version. When operators have approved it, all nodes destroy it. Make a
 backup, and run strongroom ceremony once more: then the safe destroys it too.
 
-If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.
+If the ceremony has found damaged seeds, remove their credentials first. If you can't, discard the seeds with --lose.
 
-With the word authority as the VERSION, the next ceremony ends the authority's old roots. That is refused while a client hasn't
+With the word authority as the VERSION, the next ceremony retires the old CA certificates. That fails while a client hasn't
 reported the new root. strongroom cluster status names those.`,
 		Example: "  strongroom key retire 1\n  strongroom key retire authority",
 		RunE: o.runRequest(func(q request) (any, error) {
@@ -82,8 +82,8 @@ reported the new root. strongroom cluster status names those.`,
 			return q.RetireKey(q.ctx, q.args[0], retirement)
 		}),
 	}
-	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
-	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false, "End the old authority although some clients haven't reported the new root")
+	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0, "Discard at most this `number` of damaged seeds; their codes never work again")
+	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false, "Retire the old CA even if some clients haven't reported the new root")
 	return o.addConnectionFlags(newCommandGroup("key", "List, rotate, retire and copy the cluster's keys", "",
 		newKeyListCommand(o), rotate, newKeyCopyCommand(o), retire))
 }
@@ -137,10 +137,10 @@ func newKeyCopyCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "copy --safe FILE --to FILE",
 		Short: "Copy the wrapping keys to a second safe",
-		Long: `Attach both safes. Copy again after each new version of the wrapping key: only the versions that the second safe lacks are
-added. Both safes must be guarded alike. If --to names a new folder, the command makes the second safe there, of either kind.
+		Long: `Attach both safes. Copy again after each new version of the wrapping key: only the versions missing from the second safe are
+added. Protect both safes equally. If --to names a new folder, the command creates the second safe there, of either kind.
 
-The nodes take keys only from the safe that operators have approved. To go on with the second one, run strongroom key rotate with it.
+The nodes accept keys only from the safe that operators have approved. To switch to the second one, run strongroom key rotate with it.
 
 In a cluster of an earlier release, the token of each node is a safe. Copy the keys to a real one.`,
 		Example: "  strongroom key copy --safe safe.toml --to second.toml",

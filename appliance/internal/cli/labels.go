@@ -61,7 +61,7 @@ func newIdentifyModuleCommand(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:    safe.IdentifyCommand,
 		Short:  "Write what a module reports about itself",
-		Long:   "Commands that work with two modules call this; people don't need it.",
+		Long:   "Commands that work with two modules call this; it is for internal use.",
 		Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			defer func() { err = errors.Join(err, s.Close()) }()
@@ -72,6 +72,6 @@ func newIdentifyModuleCommand(t *term.Terminal) *cobra.Command {
 		},
 	}
 	addSafeFlag(c, &s.Path)
-	c.Flags().BoolVar(&makeKey, "make-key", false, "Make a token's identity key if it has none")
+	c.Flags().BoolVar(&makeKey, "make-key", false, "Generate a token's identity key if it has none")
 	return c
 }

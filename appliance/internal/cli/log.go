@@ -99,7 +99,7 @@ func newLogFollowCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "follow",
 		Short: "Print entries as they are logged, until Ctrl-C",
-		Long: `Prints each new entry, one JSON object a line: the exact text that was hashed. If a node goes away, it
+		Long: `Prints each new entry, one JSON object per line: the exact text that was hashed. If a node fails, it
 continues with another one, and no entry is missed or printed twice.`,
 		Example: "  strongroom log follow | jq 'select(.outcome != \"accepted\")'",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -151,7 +151,7 @@ func newLogProofCommand(o *connection) *cobra.Command {
 	return addOutFlag(addFieldFlags(&cobra.Command{
 		Use:   "proof --entry N | --request ID",
 		Short: "Prove that an entry is in the log",
-		Long: `Writes a C2SP tlog-proof: the entry, its inclusion proof and a signed checkpoint. Anybody can check it
+		Long: `Writes a C2SP tlog-proof: the entry, its inclusion proof and a signed checkpoint. Anyone can check it
 offline with strongroom audit receipt. If a request used several keys, it has several entries, and this is the proof
 of the first.`,
 		Example: "  strongroom log proof --entry 4711 --out proof",
@@ -185,7 +185,7 @@ with --request-of, and other entries with --request.`,
 			return err
 		},
 	}
-	c.Flags().StringVar(&actor, "actor", "", "SPIFFE ID of the client that asked")
+	c.Flags().StringVar(&actor, "actor", "", "SPIFFE ID of the client that sent the request")
 	c.Flags().StringVar(&key, "key", "", "Idempotency-Key of the request")
 	_ = c.MarkFlagRequired("actor")
 	_ = c.MarkFlagRequired("key")
@@ -198,10 +198,10 @@ func newLogSetWitnessesCommand(o *connection) *cobra.Command {
 		Short: "Replace the list of witnesses, which cosign the log",
 		Long: `Witnesses are run by others, and cosign checkpoints (C2SP tlog-witness). KEY is a public key as C2SP
 signed-note writes it, and URL the prefix of the witness's URLs. Without any, no witness is asked. A witness that
-doesn't answer holds nothing up.
+doesn't answer blocks nothing.
 
 ML-DSA keys aren't supported. Nodes with a TPM, or with a module without EdDSA, sign with P-256, and witnesses that need
-Ed25519 refuse that. See witnesses.md.`,
+Ed25519 reject that. See witnesses.md.`,
 		Example: "  strongroom log set-witnesses " +
 			"witness.example/w+a9087eff+BDtqJ7zOtqQtYqOo0CpvDXNlMhV3HeJDpjrASKGLWdop=https://witness.example/w",
 		RunE: o.runRequest(func(q request) (any, error) {

@@ -22,7 +22,7 @@ func newLogStartDeletingCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "start-deleting DAYS --keeper NAME=KEY --keeper NAME=KEY",
 		Short: "Have the nodes delete entries that are older than DAYS, once two keepers have copies",
-		Long: `A keeper is a machine off the nodes that runs strongroom audit keep. Ask its owner for the key before you
+		Long: `A keeper is a machine, other than a node, that runs strongroom audit keep. Ask its owner for the key before you
 sign. To replace a keeper, run this again with all keepers. retention.md has the procedure.`,
 		Example: "  strongroom log start-deleting 90 --keeper basement=basement.pub --keeper branch=branch.pub",
 		PreRunE: func(c *cobra.Command, args []string) (err error) {
@@ -95,7 +95,7 @@ func newLogKeepCopiesFromCommand(o *connection) *cobra.Command {
 	var keeper string
 	c := &cobra.Command{
 		Use:   "keep-copies-from DAY",
-		Short: "Accept that the keepers' copies lack the entries before a day",
+		Short: "Accept that the keepers' copies are missing the entries before a day",
 		Long: `Use this before you delete old exports, or to accept a loss that can't be repaired. It deletes nothing, but
 keepers and cluster status no longer warn about missing entries from before DAY (UTC). To undo it, set an earlier day.
 If a keeper has a day of its own, the later of the two applies.`,

@@ -32,7 +32,7 @@ func newLogEntriesCommand(o *connection) *cobra.Command {
 		Use:   "entries",
 		Short: "List or search entries",
 		Long: `Lists the entries that match all the values you give. With --output json, it prints them as they are in
-the log: the exact text that was hashed, one JSON object a line.
+the log: the exact text that was hashed, one JSON object per line.
 
 A search proves nothing: strongroom log proof does. An erased account is found by its name only for keep_names_days.`,
 		Example: `  strongroom log entries --tenant acme --account alice --kind sign-in --from 2026-07-01 --to 2026-09-30

@@ -37,7 +37,7 @@ func newLogPruneCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "prune DAY|TREE [POSITION]",
 		Short: "Delete the entries before a day, or before a position of a tree, from all nodes",
-		Long: `Entries can be deleted if they are older than the retention, and there is a copy: an export that you give with
+		Long: `Entries can be deleted if they are older than the retention period, and there is a copy: an export that you give with
 --copy, a keeper's, or a recorded SQL archive. Otherwise the command says why not, and proposes nothing.
 
 DAY is in UTC, and its own entries stay. Nodes delete whole files of 256 entries, so up to 256 older ones stay too.

@@ -20,8 +20,8 @@ import (
 )
 
 func newModuleCommand(t *term.Terminal) *cobra.Command {
-	return newCommandGroup("module", "Check or run the hardware module, or seal its PIN",
-		`Tests the hardware module, seals its PIN, or runs it in a process of its own.
+	return newCommandGroup("module", "Check or run the TPM or HSM, or seal its PIN",
+		`Tests the TPM or HSM, seals its PIN, or runs it in a separate process.
 For the program strongroom-module, see strongroom module run.`,
 		newCheckModuleCommand(t), newSealPINCommand(t), newRunModuleCommand(t))
 }
@@ -31,21 +31,21 @@ func newCheckModuleCommand(t *term.Terminal) *cobra.Command {
 	s := &safe.Safe{Terminal: t}
 	c := &cobra.Command{
 		Use:   "check",
-		Short: "Check whether the module can create and run a cluster, and how fast it is",
-		Long: `Do this before you create a cluster, and before you buy many modules. It tries what a node needs, confined as
+		Short: "Check whether the TPM or HSM can create and run a cluster, and how fast it is",
+		Long: `Do this before you create a cluster, and before you buy many modules. It tests what a node needs, confined as
 strongroom serve confines the module. It makes keys of its own, also on the token, and destroys them. It logs in, so a
-wrong PIN costs one of the tries. Only the table [module] of the configuration counts.
+wrong PIN counts towards the lockout. Only the [module] section of the configuration is used.
 
-On a token, it also searches for leaks: standard ways in which whoever has the PIN could get keys out. If the token has
-mechanisms that it can't try, it names them, and the verdict is "unknown".
+On a token, it also searches for leaks: standard ways in which anyone with the PIN could extract keys. If the token has
+mechanisms that it can't test, it names them, and the verdict is "unknown".
 
-With --safe it first tries what ceremonies and key changes need, and reads the PIN of the safe's security officer from
-the terminal without echo, or from stdin. It refuses two files that lead to one module. If you have only one token, give the same
+With --safe it first tests what ceremonies and key changes need, and reads the PIN of the safe's security officer from
+the terminal without echo, or from stdin. It rejects two files that refer to the same module. If you have only one token, give the same
 file twice. Don't do it during a ceremony.
 
 It times a verification and an enrolment, and estimates how many users three such nodes can serve. That loads a token
 for a second, and a slow TPM for up to half a minute. A token's speeds are per second, with one session and with as many
-as a node uses. The report has no secrets and no serial numbers, but it has the token's label.`,
+as a node uses. The report contains no secrets and no serial numbers, but it includes the token's label.`,
 		Example: "  strongroom module check --config n1.toml --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			t.Warn(config.Warnings(path)...)
@@ -88,7 +88,7 @@ as a node uses. The report has no secrets and no serial numbers, but it has the 
 		},
 	}
 	addConfigFlag(c, &path)
-	c.Flags().Var(safeFlag{&s.Path}, "safe", safeHelp+"; to try it too")
+	c.Flags().Var(safeFlag{&s.Path}, "safe", safeHelp+"; to test it too")
 	_ = c.MarkFlagFilename("safe", "toml")
 	return c
 }
@@ -97,14 +97,14 @@ func newRunModuleCommand(t *term.Terminal) *cobra.Command {
 	var service module.Service
 	c := &cobra.Command{
 		Use:   "run",
-		Short: "Run the hardware module of this node in a process of its own",
+		Short: "Run this node's TPM or HSM driver in a separate process",
 		Long: `Opens the module, and answers the node on the Unix socket module.socket. Only this process has the PIN, and it
 can't open connections or start programs.
 
 Prefer the program strongroom-module. It does the same and takes --config too, but contains only the drivers and their
 configuration. The package runs it as the service strongroom-module.
 
-You need either only to give the module a user of its own. Otherwise strongroom serve starts the process.`,
+You need either only to give the module its own system user. Otherwise strongroom serve starts the process.`,
 		Example: "  strongroom module run --config n1.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return service.Run(c.Context(), t.Err)
@@ -123,9 +123,9 @@ func newSealPINCommand(t *term.Terminal) *cobra.Command {
 		Short: "Seal the PIN in the TPM of this machine, for approved images",
 		Long: `Reads the user PIN from the terminal without echo, or from stdin, and writes it encrypted to module.pin_file. Only the TPM of
 this machine can decrypt it, and only after the boot of an approved image. Images are approved by the key that has signed the running
-one, so after a signed update you needn't seal the PIN again. The table [boot] of the configuration names the file with the approvals.
+one, so after a signed update you needn't seal the PIN again. The [boot] section of the configuration names the file with the approvals.
 
-Secure Boot must be on, unless the approvals have register 4 (the boot loader). Otherwise other systems could read the PIN.`,
+Secure Boot must be on, unless the approvals cover PCR 4 (the boot loader). Otherwise other systems could read the PIN.`,
 		Example: "  strongroom module seal-pin --config n1.toml",
 		RunE: func(*cobra.Command, []string) error {
 			cfg, err := config.Read(path)

@@ -33,7 +33,7 @@ func newNodeRemoveCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster permanently",
-		Long: `The node has no vote any more, and its id is never given again. Its module keeps the keys until its
+		Long: `The node is no longer a voter, and its id is never reused. Its module keeps the keys until its
 token is initialised.`,
 		Example: "  strongroom node remove n2",
 		PreRunE: func(_ *cobra.Command, args []string) error {

@@ -16,12 +16,12 @@ func newNodeRecoveryKeyCommand(t *term.Terminal) *cobra.Command {
 	s := &safe.Safe{Terminal: t}
 	c := &cobra.Command{
 		Use:   "recovery-key NODE CODE --safe FOLDER",
-		Short: "Print the key that opens a locked node on the image",
+		Short: "Print the recovery key that unlocks a node on the disk image",
 		Long: `A change of Secure Boot's keys or revocations locks the disk of a node on the image. Type recover at its console, which
 then shows NODE and CODE. This command needs the safe and all its secrets, and no cluster.
 
 The key and the machine's console together give root on that node. So find out first why Secure Boot has changed, and
-replace the node if others have seen its key. See "Open a locked node" in image-recovery.md.`,
+replace the node if others have seen its key. See "Unlock a node" in image-recovery.md.`,
 		Example: "  strongroom node recovery-key rack1-abcd CODE --safe /media/stick/safe",
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			code, err := recoverykey.ParseCode(args[0], args[1])

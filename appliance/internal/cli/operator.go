@@ -30,7 +30,7 @@ func newOperatorKeyCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "key NAME",
 		Short: "Create your operator key, and print its code",
-		Long: `Makes an SSH key in ~/.config/strongroom/NAME, unless there is one. The code has your name and the public key, and no
+		Long: `Generates an SSH key in ~/.config/strongroom/NAME, unless there is one. The code contains your name and the public key, and no
 secret. Give it to the operator who runs strongroom cluster create or operators change.`,
 		Example: "  strongroom operators key alice",
 		RunE: func(c *cobra.Command, args []string) error {

@@ -51,14 +51,14 @@ func newPairCommand(t *term.Terminal, version string) *cobra.Command {
 		Long: `Prefer strongroom setup --pair, which also writes the configuration and starts the services. This command is for a
 machine without the package or systemd.
 
-Makes the keys of this node in its module, and prints a pairing code. Give it to one operator. On their own machine, they use
-it in strongroom cluster create, cluster restore or node admit. The command ends when this node is a member. Then start the
+Generates this node's keys in its TPM or HSM, and prints a pairing code. Give it to one operator. On their own machine, they use
+it in strongroom cluster create, cluster restore or node admit. The command exits when this node is a member. Then start the
 node with strongroom serve.
 
-The first operator who uses the code keeps the node. They alone can't give it the keys of a cluster: operators have to sign for it.
+The first operator who uses the code claims the node. They alone can't give it the keys of a cluster: operators have to sign for it.
 
 A TPM gets the cluster's approval key from the operator, in the file that module.approval_key names.
-If the command stops, run it again: it goes on with the same code.`,
+If the command stops, run it again: it continues with the same code.`,
 		Example: "  strongroom pair --config n1.toml",
 		PreRunE: func(c *cobra.Command, _ []string) error {
 			if flags.validFor <= 0 || flags.validFor > maxCodeLife {

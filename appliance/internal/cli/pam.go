@@ -16,25 +16,25 @@ func newPAMCommand(o *connection) *cobra.Command {
 	l := &pam.Login{Terminal: o.Terminal, Connect: o.connectClient, ReadDirectory: o.readClientDirectory}
 	c := &cobra.Command{
 		Use:   "pam --account NAME",
-		Short: "Verify one person's code or app password, for SSH, sudo and mail",
+		Short: "Verify one user's code or app password, for SSH, sudo and mail",
 		Long: `The module pam_strongroom.so runs this command. Run it yourself to try the configuration before you change PAM.
 
 It prints "code?", reads a line from stdin, and prints "accepted" or "refused". If the cluster can't be reached, it prints
-"unavailable". After an error that waiting doesn't cure, it prints none of these. Exit code 4: the person was refused.
+"unavailable". After a permanent error, it prints none of these. Exit code 4: the user was denied.
 
-If the client's configuration has a table [ldap], the name is looked up there first. Access rules name the PAM service.`,
+If the client's configuration has an [ldap] section, the name is looked up there first. Access rules name the PAM service.`,
 		Example: "  strongroom connect pam --client-config /etc/strongroom/pam.toml --account alice",
 		RunE:    func(c *cobra.Command, _ []string) error { return l.Run(c.Context()) },
 	}
 	f := c.Flags()
 	f.StringVar(&l.Account, "account", "", "Name of the account: the name of the user")
 	f.StringVar(&l.Service, "service", "login", "Name of the PAM service, which trusted devices show, and to which app passwords can be bound")
-	f.StringVar(&l.Address, "address", "", "IP address of the person; a host name is ignored")
+	f.StringVar(&l.Address, "address", "", "IP address of the user; a host name is ignored")
 	f.StringSliceVar(&l.Accepts, "accepts", []string{string(radius.Challenge)},
-		"What people type: challenge (a code, after their devices or phone were told), or one or both of code and app_password")
+		"What users type: challenge (a code, after their devices or phone were notified), or one or both of code and app_password")
 	f.IntVar(&l.Split, "split", 0, "Only print the length of the password in a text that ends with a code of this many digits, 6 to 8")
 	f.BoolVar(&l.Explain, "explain", false, `Say after "code?" where the code is, and answer the word sms with "again" and the id of the sign-in`)
-	f.StringVar(&l.TextFor, "text-for", "", `Send a text message for the sign-in with this id, from the line "again", and begin no new one`)
+	f.StringVar(&l.TextFor, "text-for", "", `Send an SMS for the sign-in with this id, from the line "again", and begin no new one`)
 	_ = c.MarkFlagRequired("account")
 	c.AddCommand(newPAMCheckCommand(o))
 	return o.addConnectionFlags(c)
@@ -44,7 +44,7 @@ func newPAMCheckCommand(o *connection) *cobra.Command {
 	var services []string
 	c := &cobra.Command{
 		Use: "check", Short: "Check the module's configuration, any LDAP servers, and the access rules",
-		Long: `It names each access rule that this machine can't apply as it is meant, and changes nothing. It reads only
+		Long: `It names each access rule that this machine can't apply as intended, and changes nothing. It reads only
 /etc/strongroom/pam.toml, or the file of --client-config.
 
 Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can't be applied.`,
@@ -65,6 +65,6 @@ Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can'
 		},
 	}
 	c.Flags().StringArrayVar(&services, "service", []string{"sshd", "sudo", "sudo-i"},
-		"PAM services that use the module, with commas")
+		"PAM services that use the module, comma-separated")
 	return c
 }

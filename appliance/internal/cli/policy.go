@@ -52,7 +52,7 @@ func newPolicySetCommand(o *connection) *cobra.Command {
 		Use:   "set TENANT [NAME=VALUE...]",
 		Short: "Change the policy of a tenant",
 		Long: `Changes the settings that you name, and leaves the others as they are. The change takes effect on all nodes
-at once. An empty value is the default. Lists have commas; in minimum_versions and recovery_hours, each entry is
+at once. An empty value is the default. Lists are comma-separated; in minimum_versions and recovery_hours, each entry is
 NAME:VALUE.
 
 A file names settings too, and the others stay as they are. With --replace, all others get their defaults. To see the
@@ -116,7 +116,7 @@ difference first, add --dry-run.`,
 		}),
 	}
 	c.Flags().StringVar(&file, "file", "", "File with settings: TOML, or JSON as strongroom policy get prints it")
-	c.Flags().BoolVar(&replace, "replace", false, "Give all settings that you don't name their defaults")
+	c.Flags().BoolVar(&replace, "replace", false, "Reset all other settings to their defaults")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "Show what would change, and propose nothing")
 	o.addNewTenantFlag(c)
 	_ = c.MarkFlagFilename("file", "toml", "json")

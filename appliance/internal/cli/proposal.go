@@ -40,9 +40,9 @@ func newProposalCommand(o *connection) *cobra.Command {
 			}
 			return q.DecideProposal(q.ctx, q.args[0], wire.Ballot{Approve: true, Signature: string(made)})
 		})
-	approve.Flags().StringVar(&signature, "signature", "", "File with a signature that ssh-keygen -Y sign has made")
+	approve.Flags().StringVar(&signature, "signature", "", "File with a signature from ssh-keygen -Y sign")
 	return o.addConnectionFlags(newCommandGroup("proposal", "List, approve and reject proposals", `
-Privileged operations need several people. A command that changes something opens a proposal, shows its text, and asks for
+Privileged operations need M-of-N approval. A command that changes something opens a proposal, shows its text, and asks for
 your signature. Then other operators approve it. One operator is enough to suspend a client or a tenant.
 
 You sign with an SSH key: the file operator in the folder of your credentials. If the key is in ssh-agent, operator.pub is
@@ -179,7 +179,7 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 	return signed, nil
 }
 
-const operatorsHelp = "Operator's code, or NAME=FILE.pub with their SSH public key; once for each"
+const operatorsHelp = "Operator's code, or NAME=FILE.pub with their SSH public key; can be repeated"
 
 func newOperatorsCommand(o *connection) *cobra.Command {
 	var operators, removed []string
@@ -187,8 +187,8 @@ func newOperatorsCommand(o *connection) *cobra.Command {
 	change := &cobra.Command{
 		Use:   "change",
 		Short: "Propose to change the operators, their keys, or the number of approvals",
-		Long: `Whoever you don't name stays as they are. A lost key is replaced by the others: name its owner with a new one. All
-other open proposals end. Afterwards, hold a ceremony and make a backup: until then, the former operators can sign a restore.`,
+		Long: `Operators that you don't name are unchanged. A lost key is replaced by the others: name its owner with a new one. All
+other open proposals are cancelled. Afterwards, hold a ceremony and make a backup: until then, the former operators can sign a restore.`,
 		Example: `  strongroom operators change --operator carol=new-carol.pub
   strongroom operators change --remove bob --operator dora=dora.pub --approvals 3`,
 		RunE: o.runRequest(func(q request) (any, error) {
@@ -233,7 +233,7 @@ other open proposals end. Afterwards, hold a ceremony and make a backup: until t
 		}),
 	}
 	change.Flags().StringArrayVar(&operators, "operator", nil, operatorsHelp)
-	change.Flags().StringArrayVar(&removed, "remove", nil, "Operator to remove; once for each")
+	change.Flags().StringArrayVar(&removed, "remove", nil, "Operator to remove; can be repeated")
 	change.Flags().IntVar(&approvals, "approvals", 0, "How many must approve a privileged operation (default: as now)")
 	return o.addConnectionFlags(newCommandGroup("operators", "Create your operator key, and list or change the operators", "", newOperatorKeyCommand(o), change, &cobra.Command{
 		Use: "list", Short: "List the operators, and how many must approve", Example: "  strongroom operators list",

@@ -28,11 +28,11 @@ func newClusterCreateCommand(o *connection) *cobra.Command {
 		Long: `Run it on your own machine, which must not be a node. Give the pairing code of each node, from strongroom setup --pair, and
 the code of each other operator, from strongroom operators key. Without codes, it reads them from stdin.
 
-It tests the nodes' clocks and ports, makes the safe, and has you sign for the cluster. Then it prints the cluster's code, and waits
-until enough other operators have signed with strongroom cluster connect. Only then does the safe make the keys. The command
-ends when all nodes vote, and you are connected.
+It tests the nodes' clocks and ports, creates the safe, and has you sign for the cluster. Then it prints the cluster code, and waits
+until enough other operators have signed with strongroom cluster connect. Only then does the safe generate the keys. The command
+exits when all nodes are voters, and you are connected.
 
-If it stops, run it again with the same codes: it goes on.`,
+If it stops, run it again with the same codes: it continues.`,
 		Example: "  strongroom cluster create --safe /media/stick/safe --trust-domain strongroom.example NODE1 NODE2 NODE3 BOB CAROL",
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			codes, err := readCodes(o.Terminal, c, args)
@@ -111,14 +111,14 @@ func newClusterRestoreCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore [CODE...] --safe FOLDER --backup FILE",
 		Short: "Restore a cluster from a backup, on new nodes that show pairing codes",
-		Long: `Do this only when most nodes are lost for good. Switch all others off first. If they come back, they stop
+		Long: `Do this only when most nodes are lost permanently. Switch all others off first. If they come back, they stop
 as soon as a restored node reaches them.
 
 Run it where the safe is. Give the pairing code of each new node, from strongroom setup --pair. Without codes, it reads them from
-stdin. It shows what is lost, has you sign, and prints the cluster's code. Then it waits until enough other operators have
-signed with strongroom cluster connect. It ends when all nodes vote, and says what people will notice.
+stdin. It shows what is lost, has you sign, and prints the cluster code. Then it waits until enough other operators have
+signed with strongroom cluster connect. It exits when all nodes are voters, and says what users will notice.
 
-If it stops, run it again with the same codes: it goes on.`,
+If it stops, run it again with the same codes: it continues.`,
 		Example: "  strongroom cluster restore --safe /media/stick/safe --backup monday.backup NODE1 NODE2 NODE3",
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			codes, err := readCodes(o.Terminal, c, args)
@@ -158,14 +158,14 @@ If it stops, run it again with the same codes: it goes on.`,
 	return c
 }
 
-const checkpointHelp = "File with the newest checkpoint of the key-usage log that an auditor or a witness has: it shows how much is lost"
+const checkpointHelp = "File with the newest checkpoint of the audit log that an auditor or a witness has: it shows how much is lost"
 
 func newClusterConnectCommand(o *connection) *cobra.Command {
 	var wait time.Duration
 	c := &cobra.Command{
 		Use:   "connect [CODE...]",
 		Short: "Sign for a new or restored cluster, and connect to it",
-		Long: `Give the cluster's code, which another operator has got from strongroom cluster create, cluster restore or cluster code. Get
+		Long: `Give the cluster code, which another operator has got from strongroom cluster create, cluster restore or cluster code. Get
 it from them in person, or in another way that you trust. Without a code, the command reads it from stdin.
 
 If the nodes wait for signatures, it shows the nodes, the safe and the operators, and has you sign. When the cluster runs, it

@@ -61,13 +61,13 @@ func newRootCommand(t *term.Terminal, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "strongroom",
 		Short: "Verify sign-in codes in hardware, on every node of a cluster",
-		Long: `Strongroom answers one question for sign-in services: is this person really the owner of the account?
-Seeds stay in hardware, and codes are computed there. Each code opens one sign-in, and each sign-in is in a signed log.
+		Long: `Strongroom answers one question for sign-in services: is this user really the owner of the account?
+Seeds stay in hardware, and codes are computed there. Each code allows one sign-in, and each sign-in is recorded in a signed audit log.
 
 Commands on a node take --config. All others take --nodes and --credentials, or read them from a client configuration
 (default ~/.config/strongroom/client.toml).
 
-Data goes to stdout, everything else to stderr. With --output json, data is the answer of the API. Secrets are never
+Data goes to stdout, everything else to stderr. With --output json, data is the API's response. Secrets are never
 flags: commands read them from stdin, or from the terminal without echo.`,
 		Example: `  strongroom setup --lab
   strongroom setup --pair

@@ -118,7 +118,7 @@ func words(line string) (list []string) {
 func TestHelpHasTheDocumentationOfTheAPI(t *testing.T) {
 	for command, want := range map[string]string{
 		"policy set":     "browser_days int            How long a browser is trusted. Default: 30.",
-		"sign-in begin":  "--address string          The IP address of the person.",
+		"sign-in begin":  "--address string          The IP address of the user.",
 		"account create": "--class string",
 	} {
 		var out bytes.Buffer

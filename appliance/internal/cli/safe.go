@@ -13,7 +13,7 @@ import (
 	"strongroom.internal/appliance/internal/node/safe"
 )
 
-const safeHelp = "Folder of the safe, or its configuration: a TOML file with the table [module]"
+const safeHelp = "Folder of the safe, or its configuration: a TOML file with a [module] section"
 
 // safeFlag is the path of a safe's configuration. It also takes the safe's folder.
 type safeFlag struct{ path *string }
@@ -39,12 +39,12 @@ func newCeremonyCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ceremony --safe FILE",
 		Short: "Run approved key operations with the safe",
-		Long: `The safe is the token that can pass the wrapping keys on. Run this where it is attached. It wraps the keys for each node
-that operators have let in, makes new versions of keys, re-wraps old seeds, and ends old roots. It ends when nothing waits. You can
+		Long: `The safe is the token that distributes the wrapping keys. Run this where it is attached. It wraps the keys for each node
+that operators have admitted, generates new key versions, re-wraps old seeds, and retires old CA certificates. It exits when nothing is pending. You can
 stop it at any time, and run it again.
 
-It reads the PIN of the safe's security officer from the terminal without echo, or from stdin, and keeps it nowhere. A wrong PIN
-is tried once: a few refusals lock the token.
+It reads the PIN of the safe's security officer from the terminal without echo, or from stdin, and never stores it. A wrong PIN
+is tried once: a few failed attempts lock the token.
 
 It trusts no node. It checks the signatures of the operators itself. The file operators.json next to the configuration of the
 safe says who they are.
@@ -78,7 +78,7 @@ drill. At its end, it offers that drill.`,
 	addSafeFlag(c, &s.Path)
 	c.Flags().DurationVar(&wait, "wait", 0, "Time to wait for an approved operation")
 	c.Flags().BoolVar(&s.DestroysWithoutBackup, "lose-backups", false,
-		"Destroy a retired version of the wrapping key although all known backups need it")
+		"Destroy a retired version of the wrapping key even if all known backups need it")
 	return o.addConnectionFlags(c)
 }
 
@@ -103,7 +103,7 @@ func newOfficerCommand(t *term.Terminal) *cobra.Command {
 		Use:   safe.OfficerCommand,
 		Short: "Mark a transport key as trusted, as the safe's security officer",
 		Long: `Reads the PIN of the security officer, a line end and the transport key (PKIX DER) from stdin. Other commands call
-this one; people don't need it.`,
+this one; it is for internal use.`,
 		Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return errors.Join(s.RunOfficer(c.Context(), give), s.Close())
@@ -119,7 +119,7 @@ func newTakeKeysCommand(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:    safe.TakeCommand,
 		Short:  "Import the wrapping keys of another safe",
-		Long:   "strongroom key copy calls this; people don't need it.",
+		Long:   "strongroom key copy calls this; it is for internal use.",
 		Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			defer func() { err = errors.Join(err, s.Close()) }()
@@ -138,7 +138,7 @@ func newAskSafeCommand(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:    safe.AskCommand,
 		Short:  "Answer one request with the safe",
-		Long:   "strongroom restore and strongroom key copy call this; people don't need it.",
+		Long:   "strongroom restore and strongroom key copy call this; it is for internal use.",
 		Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			defer func() { err = errors.Join(err, s.Close()) }()
@@ -157,7 +157,7 @@ func newCheckSafeCommand(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:    safe.CheckCommand,
 		Short:  "Check that the safe can run ceremonies, with test keys",
-		Long:   "strongroom module check calls this; people don't need it.",
+		Long:   "strongroom module check calls this; it is for internal use.",
 		Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			report, err := s.Check(c.Context())

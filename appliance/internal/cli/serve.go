@@ -22,23 +22,23 @@ func newServeCommand(t *term.Terminal, version string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve",
 		Short: "Run this node",
-		Long: `Runs this node until SIGTERM or SIGINT. Then it hands leadership over, finishes the requests that are
-under way, and ends.
+		Long: `Runs this node until SIGTERM or SIGINT. Then it transfers leadership, finishes the requests that are
+in flight, and exits.
 
-On SIGUSR1, it first waits until all other nodes are ready, and none of them is about to end. So you can restart all nodes
+On SIGUSR1, it first waits until all other nodes are ready, and none of them is about to stop. So you can restart all nodes
 at once with systemctl reload strongroom, and they take turns.
 
-The module is in a process of its own. Unless module.socket is set, this command starts it: strongroom-module from
+The TPM or HSM driver runs in a separate process. Unless module.socket is set, this command starts it: strongroom-module from
 the same folder, or else strongroom module run.
 
 The node starts without its module, and waits for it. Meanwhile only api.metrics_listen answers, with /livez and
 /readyz.
 
-A node that a restore has replaced serves nobody. It keeps its data, and waits for strongroom node resume.
+A node that a restore has replaced serves no requests. It keeps its data, and waits for strongroom node resume.
 
 Under systemd, use Type=notify, Restart=always and RestartPreventExitStatus=78. WatchdogSec= works too. Exit code 78:
-the configuration, the PIN, the module or the release is wrong, and a new start can't help; a wrong PIN that is tried
-again locks the token. Exit code 70: the node must not continue, because its disk failed, or because its state was damaged or set
+the configuration, the PIN, the module or the release is wrong, and a restart can't help; a wrong PIN that is tried
+again locks the token. Exit code 70: the node must not continue, because its disk failed, or because its state was damaged or rolled
 back. The log says which.`,
 		Example: "  strongroom serve --config n1.toml",
 		RunE: func(c *cobra.Command, _ []string) error {

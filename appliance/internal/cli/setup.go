@@ -20,17 +20,17 @@ func newSetupCommand(t *term.Terminal) *cobra.Command {
 		Long: `Prefer strongroom setup --pair to plain setup. Run it on each node, and then give the pairing codes to
 strongroom cluster create, cluster restore or node admit on your own machine.
 
-Finds the token or the TPM, tests it, and writes ` + datadir.DefaultConfig + `. When the machine is in a cluster, it
+Finds the HSM or TPM, tests it, and writes ` + datadir.DefaultConfig + `. When the machine is in a cluster, it
 starts the services. Run it as root. If it stops, run it again: it keeps the configuration, and continues.
 
-With --pair, it prints a pairing code, and waits until an operator has used it. It asks only what it can't find out.
+With --pair, it prints a pairing code, and waits until an operator has used it. It asks only what it can't detect.
 Backups go to /var/backups/strongroom, unless --backup says otherwise.
 
-With --lab, it asks nothing. It creates a cluster of one node with tokens in software, and makes an operator, a front-end and an
+With --lab, it asks nothing. It creates a cluster of one node with software tokens, and adds an operator, a front-end and an
 account. Only this machine reaches it. Don't use it for real accounts.
 
 With neither flag, it asks for each setting, and runs strongroom init or join. A script can give the answers on stdin,
-one in each line. A script isn't asked where backups go: it says that with --backup, or the node makes none.`,
+one per line. A script isn't asked where backups go: it says that with --backup, or the node makes none.`,
 		Example: "  strongroom setup --pair\n  strongroom setup --lab\n" +
 			"  strongroom setup --pair --backup s3://backups/main --backup-key-file s3-key",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -44,13 +44,13 @@ one in each line. A script isn't asked where backups go: it says that with --bac
 		},
 	}
 	f := c.Flags()
-	f.BoolVar(&o.Lab, "lab", false, "Make a cluster to try things out, without hardware and without questions")
+	f.BoolVar(&o.Lab, "lab", false, "Create a trial cluster, without hardware and without questions")
 	f.BoolVar(&o.Pair, "pair", false, "Print a pairing code, and wait for an operator (recommended)")
 	f.StringVar(&o.ID, "id", "", "Id of this node, which the cluster has never had (default: the host's name and four random letters)")
 	f.StringVar(&o.Address, "address", "", "Host name or IP address at which nodes and clients reach this machine (default: its name in DNS, or its only address)")
 	pair.addTo(c)
 	f.StringVar(&o.OwnerPasswordFile, "owner-password-file", "", "File of mode 600 with the TPM's owner password, if it has one; the node gets a copy")
-	f.StringVar(&o.Backup.To, "backup", "", "Place for daily backups: /var/backups/strongroom, s3://BUCKET/PREFIX, or none")
+	f.StringVar(&o.Backup.To, "backup", "", "Destination of daily backups: /var/backups/strongroom, s3://BUCKET/PREFIX, or none")
 	addBucketFlags(c, &o.Backup)
 	c.MarkFlagsMutuallyExclusive("lab", "backup")
 	c.MarkFlagsMutuallyExclusive("lab", "pair")

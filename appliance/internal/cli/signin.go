@@ -12,7 +12,7 @@ import (
 func newSignInCommand(o *connection) *cobra.Command {
 	var waited wire.SignInQuery
 	return o.addRequestFlags(newCommandGroup("sign-in", "Begin, follow and cancel sign-ins", `
-A front-end begins a sign-in when it has checked the password. The trusted devices then ask their owner. The code that
+A front-end begins a sign-in when it has checked the password. The trusted devices then prompt their owner. The code that
 they show, or that a phone gets, finishes the sign-in: strongroom account verify ACCOUNT --sign-in ID. To try all of
 it in a terminal, see strongroom device.`,
 		newSignInBeginCommand(o),
@@ -65,16 +65,16 @@ func newSignInBeginCommand(o *connection) *cobra.Command {
 	addFieldFlags(c, &r)
 	addFieldFlags(c, &newDevice, "id", "serial")
 	c.Flags().StringVar(&trusted, "device", "",
-		"File of the trusted device on which the person signs in: no code is needed")
+		"File of the trusted device on which the user signs in: no code is needed")
 	_ = c.MarkFlagFilename("device", "json")
 	return c
 }
 
 func newRecoveryCommand(o *connection) *cobra.Command {
 	return o.addRequestFlags(newCommandGroup("recovery", "Start, show and withdraw account recoveries", `
-A recovery is for a person who has no device and no phone. It waits for days, and every device and phone is told. No
+A recovery is for a user who has no device and no phone. It waits for days, and every device and phone is notified. No
 command makes it faster: its date follows from its start, from the policy of that day, and from the evidence that the
-person gives to the front-end.`,
+user gives to the front-end.`,
 		&cobra.Command{
 			Use:     "start ACCOUNT",
 			Short:   "Start a recovery",
@@ -92,7 +92,7 @@ person gives to the front-end.`,
 		},
 		&cobra.Command{
 			Use:     "withdraw ACCOUNT RECOVERY",
-			Short:   "Withdraw a recovery, for the person who started it",
+			Short:   "Withdraw a recovery, for the user who started it",
 			Example: "  strongroom recovery withdraw alice mfzgk5dfon2gs3th",
 			RunE: o.runRequest(func(q request) (any, error) {
 				return nil, q.WithdrawRecovery(q.ctx, q.args[0], q.args[1])

@@ -15,7 +15,7 @@ import (
 func newTenantCommand(o *connection) *cobra.Command {
 	return o.addConnectionFlags(newCommandGroup("tenant", "List, show, suspend and reopen tenants", "", &cobra.Command{
 		Use:     "get TENANT",
-		Short:   "Show the policy and the webhooks of a tenant, and how many notices wait",
+		Short:   "Show the policy and the webhooks of a tenant, and how many notices are queued",
 		Example: "  strongroom tenant get acme",
 		RunE:    o.runRequest(func(q request) (any, error) { return o.getExistingTenant(q, q.args[0]) }),
 	}, &cobra.Command{
@@ -45,7 +45,7 @@ func (o *connection) getExistingTenant(q request, name string) (*wire.Tenant, er
 }
 
 func (o *connection) addNewTenantFlag(c *cobra.Command) {
-	c.Flags().BoolVar(&o.newTenant, "new-tenant", false, "Make the tenant if it doesn't exist")
+	c.Flags().BoolVar(&o.newTenant, "new-tenant", false, "Create the tenant if it doesn't exist")
 }
 
 func newWebhookCommand(o *connection) *cobra.Command {
@@ -54,7 +54,7 @@ func newWebhookCommand(o *connection) *cobra.Command {
 	set := &cobra.Command{
 		Use:   "set TENANT frontend|gateway URL",
 		Short: "Set the URL of a webhook, and print its new secret once",
-		Long: `The URL begins with https://, or with http:// for a loopback address. The hardware makes the secret
+		Long: `The URL begins with https://, or with http:// for a loopback address. The hardware generates the secret
 that signs the notices. It is printed once, alone on stdout.`,
 		Example: "  (umask 077; strongroom webhook set acme gateway https://sms.example.com/strongroom " +
 			">gateway-secret)",
@@ -77,9 +77,9 @@ that signs the notices. It is printed once, alone on stdout.`,
 	set.Flags().BoolVar(&withSecret, "secret-stdin", false,
 		"Read the secret from stdin: whsec_ and 24 to 64 bytes in base64")
 	return o.addConnectionFlags(newCommandGroup("webhook", "Set and remove the URLs to which a tenant's notices are posted", `
-The destination frontend gets the notices of sign-ins, credentials and recoveries, and tells people's devices. The
-destination gateway gets the codes for text messages and calls. Both are posted as Standard Webhooks specifies it; the
-hardware signs them. To see what waits, run strongroom tenant get.`,
+The destination frontend gets the notices of sign-ins, credentials and recoveries, and notifies users' devices. The
+destination gateway gets the codes for SMS and voice calls. Both are posted as Standard Webhooks specifies it; the
+hardware signs them. To see the queue, run strongroom tenant get.`,
 		set,
 		&cobra.Command{
 			Use:     "remove TENANT frontend|gateway",

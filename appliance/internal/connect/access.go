@@ -64,8 +64,8 @@ func readAllowedGroups(report config.Report, texts []string) (groups []string) {
 
 // waiverSettings are those of each connector that lets people in during a gradual start.
 type waiverSettings struct {
-	// The synchronisation's `group`. Whoever leaves it is no longer waived by `enrol_until`, even before the next run.
-	// `connect apply` writes it. Limits: needs `ldap`.
+	// The directory sync's `group`. A user who leaves it is no longer exempt under `enrol_until`, even before the next
+	// run. `connect apply` writes it. Limits: needs `ldap`.
 	EnrolGroup string `toml:"enrol_group" example:"\"cn=Staff,ou=Groups,dc=acme,dc=example\""`
 }
 

@@ -24,7 +24,7 @@ var agentExample string
 var Agent = Connector{
 	Name: "agent", Example: agentExample, open: openAgent,
 	Short: "Serve the API as plain HTTP to your own sign-in service",
-	Long:  "Answers on a Unix socket, or on loopback with a token. It does the TLS, the failover and the retries for a front-end.",
+	Long:  "Answers on a Unix socket, or on loopback with a token. It handles TLS, failover and retries for a front-end.",
 }
 
 // agentSettings is the TOML file of `strongroom connect agent`.

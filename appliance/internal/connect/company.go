@@ -6,7 +6,7 @@ import "strongroom.internal/appliance/internal/base/config"
 type CompanySettings struct {
 	// The tenant. Required.
 	Tenant string `toml:"tenant"`
-	// The folder for all files on each server, in the place of the package's folders and users.
+	// The folder for all files on each server, instead of the package's folders and users.
 	Folder string `toml:"folder"`
 	// The `company` of each connector that has one.
 	Company string `toml:"company"`
@@ -18,7 +18,8 @@ type CompanySettings struct {
 	// The `smtp` of each connector that has one. Its password, or its client secret, is `smtp.secret`.
 	SMTP config.Table `toml:"smtp"`
 	// The whole [policy](#policy). With a portal, `managed`, `allow_reveal` and `fold_names` are on unless you turn them off. `passkey_rp_id`,
-	// `passkey_origins` and `officer_origins` keep what they have, and get the addresses of the portal and the desk.
+	// `passkey_origins` and `officer_origins` keep what they have, and get the addresses of the portal and the help
+	// desk.
 	Policy config.Table `toml:"policy"`
 	// A table for each officer, with their `account`, their public `keys`, or both. Default: the present officers. Limits: 32.
 	Officers config.Table `toml:"officers"`
@@ -36,7 +37,7 @@ type CompanySettings struct {
 	Helpdesk config.Table `toml:"helpdesk"`
 	// Those of [RADIUS](#radius). A gateway's `secret_file` is named after its `service`, such as `vpn.secret`.
 	RADIUS config.Table `toml:"radius"`
-	// Those of [the synchronisation](#directory). It gets the portal's `url`.
+	// Those of [the directory sync](#directory). It gets the portal's `url`.
 	Directory config.Table `toml:"directory"`
 	// Those of [SMS](#sms), and the `url` at which the nodes reach it. It listens on `127.0.0.1:7313`, and gets its secret. Limits: needs feature level 6.
 	SMS config.Table `toml:"sms"`

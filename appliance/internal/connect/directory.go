@@ -25,32 +25,33 @@ var directoryExample string
 // Directory keeps a tenant in step with a group of a directory.
 var Directory = Connector{
 	Name: "directory", Example: directoryExample, open: openDirectory,
-	Short: "Synchronise accounts with a directory group: invite newcomers, suspend leavers",
-	Long: "Creates accounts for the members of a group, mails their invitations, and suspends the accounts of those who have left.\n" +
-		"It needs the key of an enroller. Several of them can run at once, and nobody gets two mails.",
+	Short: "Sync accounts with an LDAP group, to onboard and offboard users",
+	Long: "Creates accounts for the members of a group, emails their invitations, and suspends the accounts of those who have left.\n" +
+		"It needs the key of an enroller. Several instances can run at once without sending duplicate emails.",
 }
 
 // directorySettings is the TOML file of `strongroom connect directory`.
 type directorySettings struct {
 	serviceConfig
-	// The distinguished name or the id of the group whose members get accounts, also through nested groups. Default: everybody whom the
+	// The distinguished name or the id of the group whose members get accounts, also through nested groups. Default: everyone whom the
 	// filter finds.
 	Group string `toml:"group" example:"\"cn=Staff,ou=Groups,dc=acme,dc=example\""`
 	// The time between the starts of two runs, in minutes. Default: 5. Limits: 1 to 1,440.
 	EveryMinutes *int `toml:"every_minutes"`
-	// Days after which a leaver's suspended account is deleted. The tenant's `removal_days` follow. Default: never. Limits: up to 3,650.
+	// Days after which an offboarded user's suspended account is deleted. The tenant's `removal_days` follow. Default:
+	// never. Limits: up to 3,650.
 	DeleteAfterDays int `toml:"delete_after_days"`
-	// The address at which people reach the portal. Limits: as for the portal; required with `smtp`.
+	// The address at which users reach the portal. Limits: as for the portal; required with `smtp`.
 	URL string `toml:"url"`
-	// The name that mails show. Limits: as for the portal; required with `smtp`.
+	// The name that emails show. Limits: as for the portal; required with `smtp`.
 	Company string `toml:"company"`
-	// Whom people ask. Limits: as for the portal; required with `smtp`.
+	// The support contact. Limits: as for the portal; required with `smtp`.
 	Help string `toml:"help"`
 	languageSettings
 	gatewayListSettings
 	// Days for which the link of an invitation or a reminder works. Default: 7. Limits: 1 to 29.
 	InvitationDays *int `toml:"invitation_days"`
-	// How many reminders somebody gets who doesn't enrol. Default: 2. Limits: 0 to 20.
+	// How many reminders are sent to a user who hasn't enrolled. Default: 2. Limits: 0 to 20.
 	Reminders *int `toml:"reminders"`
 	// The directory, as for the portal. Required.
 	LDAP *ldapSettings `toml:"ldap"`

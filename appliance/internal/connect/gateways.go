@@ -10,18 +10,18 @@ import (
 
 // gatewayListSettings are those of each connector that invites people.
 type gatewayListSettings struct {
-	// Your RADIUS gateways, so that people are told what to type there. It lets nobody in. `connect apply` writes it.
+	// Your RADIUS gateways, so that users see what to type there. It grants no access. `connect apply` writes it.
 	// Limits: up to 1,000.
 	Gateways []gatewaySettings `toml:"gateways"`
 }
 
 // gatewaySettings repeats those of radiusClientSettings that decide what people are told.
 type gatewaySettings struct {
-	// As in RADIUS's `clients`. People read this name. Required.
+	// As in RADIUS's `clients`. Users read this name. Required.
 	Service string `toml:"service"`
 	// As in RADIUS's `clients`. Required.
 	Accepts []string `toml:"accepts" example:"[\"password_and_code\"]"`
-	// As in RADIUS's `clients`. With 7 or 8, people are told to type a comma. Default: 6.
+	// As in RADIUS's `clients`. With 7 or 8, users are told to type a comma. Default: 6.
 	CodeDigits int `toml:"code_digits"`
 	// As in RADIUS's `clients`. Only their members are told. Default: everybody.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=vpn,ou=groups,dc=acme,dc=example\"]"`

@@ -26,8 +26,8 @@ var helpdeskExample string
 var Helpdesk = Connector{
 	Name: "helpdesk", Example: helpdeskExample, open: openHelpdesk,
 	Short: "Serve the help desk's pages, on which officers also approve with their passkeys",
-	Long: "Serves pages for the inner network: staff find a person and suspend what is stolen, and officers approve what opens an account.\n" +
-		"It needs the key of a help desk and that of a verifier, and refuses an enroller's. Its check also tries both keys and the policy.",
+	Long: "For the internal network. Staff look up users and suspend credentials, and officers approve account access.\n" +
+		"It needs the key of a help desk and that of a verifier, and rejects an enroller's. Its check also tests both keys and the policy.",
 }
 
 // helpdeskSettings is the TOML file of `strongroom connect helpdesk`.
@@ -35,17 +35,17 @@ type helpdeskSettings struct {
 	webSettings
 	// The folder with the key of a verifier of the same tenant, which signs staff in. Required.
 	VerifierCredentials string `toml:"verifier_credentials" path:""`
-	// The address at which staff reach the desk. Limits: no path; under the tenant's `passkey_rp_id`, and in its `officer_origins`;
-	// only localhost may have http. Required.
+	// The address at which staff reach the help desk. Limits: no path; under the tenant's `passkey_rp_id`, and in its
+	// `officer_origins`; only localhost may have http. Required.
 	URL string `toml:"url"`
 	// The `url` of the public portal, to which links lead. Limits: another origin than `url`. Required.
 	PortalURL string `toml:"portal_url"`
-	// The name that pages and mails show. Limits: as for the portal. Required.
+	// The name that pages and emails show. Limits: as for the portal. Required.
 	Company string `toml:"company"`
-	// Whom people ask, for mails. Limits: as for the portal. Required.
+	// The support contact, for emails. Limits: as for the portal. Required.
 	Help string `toml:"help"`
-	// The file with the secret from which sessions, links and passes are made. It is the same for all desks, and never the portal's.
-	// Limits: one line of 32 to 253 random bytes, mode 600. Required.
+	// The file with the secret from which sessions, links and passes are derived. It is the same for all help desks,
+	// and never the portal's. Limits: one line of 32 to 253 random bytes, mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
 	// The distinguished name or the id of the group whose members sign in, officers too. Limits: required with `ldap`.
 	StaffGroup string `toml:"staff_group" example:"\"cn=Help desk,ou=Groups,dc=acme,dc=example\""`
@@ -59,9 +59,9 @@ type helpdeskSettings struct {
 	LogPolicyFile string `toml:"log_policy_file" path:""`
 	languageSettings
 	gatewayListSettings
-	// The directory, as for the portal. Without it, the desk finds only the names of accounts.
+	// The directory, as for the portal. Without it, the help desk finds only the names of accounts.
 	LDAP *ldapSettings `toml:"ldap"`
-	// The mail server, as for the portal. Without it, nobody is mailed, and links and passes are shown once.
+	// The mail server, as for the portal. Without it, nobody is emailed, and links and passes are shown once.
 	SMTP *smtpSettings `toml:"smtp"`
 }
 

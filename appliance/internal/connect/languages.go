@@ -7,7 +7,7 @@ import (
 
 // languageSettings are those of each connector that writes to people.
 type languageSettings struct {
-	// The language of people who prefer none that is offered. Default: `en`. Limits: one of `languages`.
+	// The fallback language. Default: `en`. Limits: one of `languages`.
 	DefaultLanguage string `toml:"default_language" example:"\"de\""`
 	// The languages that are offered. Default: `en`, `de`, `fr`, `es`, and those in `texts_dir`.
 	Languages []string `toml:"languages" example:"[\"en\", \"de\"]"`

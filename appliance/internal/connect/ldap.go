@@ -18,20 +18,20 @@ type ldapSettings struct {
 	Kind string `toml:"kind" example:"\"active-directory\""`
 	// The servers, best first. `ldap://` uses StartTLS. Limits: 1 to 8, each `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`. Required.
 	URLs []string `toml:"urls" example:"[\"ldaps://ldap.acme.example\"]"`
-	// The authority of the servers' certificates, in PEM, DER or PKCS #7. Default: those of the system.
+	// The CA of the servers' certificates, in PEM, DER or PKCS #7. Default: those of the system.
 	CAFile string `toml:"ca_file" path:""`
-	// The entry that searches for people. Default: an anonymous search. Limits: needs `bind_password_file`.
+	// The service account that searches for users. Default: an anonymous search. Limits: needs `bind_password_file`.
 	BindDN string `toml:"bind_dn"`
 	// The file with the password of `bind_dn`. Limits: one line of up to 1,024 bytes, mode 600.
 	BindPasswordFile *string `toml:"bind_password_file" path:""`
-	// The distinguished name under which people are searched for. Required.
+	// The distinguished name under which users are searched for. Required.
 	BaseDN string `toml:"base_dn" example:"\"ou=people,dc=acme,dc=example\""`
-	// The LDAP filter that exactly one entry must match. Default: that of `kind`. Limits: it has `{name}`, for what the person typed;
+	// The LDAP filter that exactly one entry must match. Default: that of `kind`. Limits: it has `{name}`, for what the user typed;
 	// needed without `kind`.
 	Filter string `toml:"filter" example:"\"(uid={name})\""`
 	// The attribute that names the account. Default: the one that `filter` compares with the name; with only `kind`, the login.
 	AccountAttribute string `toml:"account_attribute"`
-	// The attribute with a person's mail address. Default: `mail`.
+	// The attribute with a user's email address. Default: `mail`.
 	MailAttribute string `toml:"mail_attribute"`
 	// The distinguished name under which groups are searched for. Default: the `dc=` parts of `base_dn`.
 	GroupBaseDN string `toml:"group_base_dn"`
@@ -77,7 +77,8 @@ func readCAFile(report config.Report, path string) *x509.CertPool {
 // ClientFile is the TOML file of commands and of PAM.
 type ClientFile struct {
 	ClientConfig
-	// The directory in which PAM and `--by-login` look people up. PAM then refuses leavers, and everybody who isn't in it.
+	// The directory in which PAM and `--by-login` look users up. PAM then rejects offboarded users, and anyone who
+	// isn't in it.
 	LDAP *ldapSettings `toml:"ldap"`
 }
 

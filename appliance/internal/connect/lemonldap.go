@@ -33,10 +33,11 @@ type lemonLDAPSettings struct {
 	// The file with the password in the portal's URLs. Limits: one line of 16 to 253 bytes, mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
 	serviceSettings
-	// The portal sends the person's IP address in both calls, and they can't choose it.
+	// The portal sends the user's IP address in both calls, and they can't choose it.
 	// Otherwise, rules take it for unknown.
 	SendsAddress bool `toml:"sends_address"`
-	// The directory in which names are looked up. With it, leavers are refused at once, and so is everybody who isn't in it.
+	// The directory in which names are looked up. With it, offboarded users are rejected at once, and so is anyone who
+	// isn't in it.
 	LDAP *ldapSettings `toml:"ldap"`
 }
 

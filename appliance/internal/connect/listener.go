@@ -31,7 +31,7 @@ type listenerSettings struct {
 type webSettings struct {
 	serviceConfig
 	listenerSettings
-	// The proxies whose `X-Forwarded-For` is believed. Limits: IP addresses, or networks other than /0.
+	// The proxies whose `X-Forwarded-For` is trusted. Limits: IP addresses, or networks other than /0.
 	Proxies []string `toml:"proxies" example:"[\"127.0.0.1\"]"`
 }
 

@@ -10,10 +10,10 @@ import (
 
 // smtpSettings is the table [smtp].
 type smtpSettings struct {
-	// The mail server. `smtps://` has TLS from the start (port 465), and `smtp://` demands STARTTLS (port 587). Only a relay on
+	// The mail server. `smtps://` uses implicit TLS (port 465), and `smtp://` requires STARTTLS (port 587). Only a relay on
 	// loopback without `ca_file` is spoken to in clear. Limits: no path and no user. Required.
 	URL string `toml:"url" example:"\"smtp://mail.acme.example\""`
-	// The authority of the server's certificate, in PEM, DER or PKCS #7. Default: those of the system.
+	// The CA of the server's certificate, in PEM, DER or PKCS #7. Default: those of the system.
 	CAFile string `toml:"ca_file" path:""`
 	// The sender's address, perhaps with a name. Limits: up to 254 bytes. Required.
 	From string `toml:"from" example:"\"ACME IT <2fa@acme.example>\""`
@@ -22,13 +22,13 @@ type smtpSettings struct {
 	User string `toml:"user"`
 	// The file with the password of `user`. Limits: one line of up to 1,024 bytes, mode 600.
 	PasswordFile *string `toml:"password_file" path:""`
-	// The mails that the sender may send in a minute. Invitations use four fifths. Default: 30 for Microsoft 365, 60 for Gmail, else
-	// no limit. Limits: up to 1,000,000; 0 is no limit.
+	// The emails that the sender may send in a minute. Invitations use four fifths. Default: 30 for Microsoft 365, 60
+	// for Gmail, else no limit. Limits: up to 1,000,000; 0 is no limit.
 	PerMinute *int `toml:"per_minute"`
-	// The mails that the sender may send in 24 hours. Invitations stop at four fifths. Default: 10,000 for Microsoft 365, 2,000 for
-	// Gmail, else no limit. Limits: up to 1,000,000; 0 is no limit.
+	// The emails that the sender may send in 24 hours. Invitations stop at four fifths. Default: 10,000 for Microsoft
+	// 365, 2,000 for Gmail, else no limit. Limits: up to 1,000,000; 0 is no limit.
 	PerDay *int `toml:"per_day"`
-	// Signing in with XOAUTH2, in the place of `password_file`.
+	// Signing in with XOAUTH2, instead of `password_file`.
 	OAuth *smtpOAuthSettings `toml:"oauth"`
 }
 

@@ -17,16 +17,16 @@ import (
 type oidcSettings struct {
 	// The folder with the public keys of all portals' modules, a file `*.pem` for each. Limits: up to 32 files of 64 KiB; goes with `module`.
 	PublicKeysDir string `toml:"public_keys_dir" path:""`
-	// A file with private keys, for portals without `module`; the same for all. `strongroom connect portal key FILE` makes it.
-	// Limits: mode 600.
+	// A file with private keys, for portals without `module`; the same for all. `strongroom connect portal key FILE`
+	// generates it. Limits: mode 600.
 	TokenKeysFile string `toml:"token_keys_file" path:""`
 	// For how many hours after a sign-in the clients with `ask_password` ask for nothing. Default: 10. Limits: 1 to 24.
 	SessionHours *int `toml:"session_hours"`
-	// Sends `email_verified` as false. Set it if people can change their own address in the directory.
+	// Sends `email_verified` as false. Set it if users can change their own address in the directory.
 	UnverifiedEmail bool `toml:"unverified_email"`
 	// The TPM or token of this machine, with the key that signs ID tokens. Limits: not that of a node; needs feature level 6.
 	Module *oidcModuleSettings `toml:"module"`
-	// The sign-in services that send people to the portal. Limits: each needs `public`, `secret_file`, `keys_url` or `keys_file`. Required.
+	// The sign-in services that send users to the portal. Limits: each needs `public`, `secret_file`, `keys_url` or `keys_file`. Required.
 	Clients []oidcClientSettings `toml:"clients"`
 }
 
@@ -36,10 +36,10 @@ const defaultSessionHours, maxSessionHours = 10, 24
 type oidcClientSettings struct {
 	// The `client_id`. Limits: 1 to 128 characters of ASCII, unique. Required.
 	ID string `toml:"id"`
-	// What the prompt and trusted devices call this service. Default: the host to which the person goes back.
+	// What the prompt and trusted devices call this service. Default: the host to which the user goes back.
 	// Limits: up to 64 bytes.
 	Name string `toml:"name" example:"\"Intranet\""`
-	// The addresses to which people may be sent back. They are compared byte by byte. Limits: up to 512 characters each; https, or
+	// The addresses to which users may be sent back. They are compared byte by byte. Limits: up to 512 characters each; https, or
 	// http on localhost. Required.
 	RedirectURIs []string `toml:"redirect_uris" example:"[\"https://intranet.acme.example/callback\"]"`
 	// The file with the client's secret, for the token endpoint, pushed requests and HS256. Limits: one line of 32 to 253 bytes, mode 600.
@@ -55,15 +55,16 @@ type oidcClientSettings struct {
 	TokenMinutes *int `toml:"token_minutes"`
 	// How its ID tokens are signed. Default: `RS256`. Limits: `RS256`, or `ES256`, which needs `module`.
 	TokenAlgorithm string `toml:"token_algorithm"`
-	// The groups whose members may use the client, by distinguished name or id. Default: everybody. Limits: needs the table `ldap`.
+	// The groups whose members may use the client, by distinguished name or id. Default: everyone. Limits: needs the table `ldap`.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=staff,ou=groups,dc=acme,dc=example\"]"`
 	// The distinguished name of the entry whose groups, at any depth, are in the claim `groups`. Default: all groups. Limits: needs
 	// `ask_password`.
 	GroupsUnder string `toml:"groups_under" example:"\"ou=groups,dc=acme,dc=example\""`
-	// The addresses to which people may be sent after a logout. Limits: as for `redirect_uris`.
+	// The addresses to which users may be sent after a logout. Limits: as for `redirect_uris`.
 	PostLogoutRedirectURIs []string `toml:"post_logout_redirect_uris" example:"[\"https://intranet.acme.example/\"]"`
 	// The address to which the portal posts a logout token after a sign-out, a suspension, a reset or a theft report.
-	// Default: the application isn't told. Limits: up to 512 characters; https, or http on localhost; needs feature level 8.
+	// Default: the application isn't notified. Limits: up to 512 characters; https, or http on localhost; needs feature
+	// level 8.
 	BackChannelLogoutURI string `toml:"backchannel_logout_uri" example:"\"https://intranet.acme.example/callback?logout=backchannel\""`
 	// Only a passkey counts as the second factor for this client.
 	RequirePasskey bool `toml:"require_passkey"`
@@ -85,9 +86,10 @@ type oidcClientSettings struct {
 	// A trusted browser needs no code, unless the request has `prompt=login` or `max_age`. With `ask_password`, only a
 	// `max_age` of 0 counts.
 	TrustedBrowsers bool `toml:"trusted_browsers"`
-	// People who have never had a second factor can enrol at the prompt. Whoever has the client's secret or key can then take their accounts.
+	// Users who have never had a second factor can enrol at the prompt. Anyone with the client's secret or key can then
+	// take over their accounts.
 	AllowEnrolment bool `toml:"allow_enrolment"`
-	// The prompt leads to "My account" and back, also without the table `ldap`. The client's word takes the place of the password there.
+	// The prompt leads to "My account" and back, also without the table `ldap`. The client's assertion replaces the password there.
 	AllowMyAccount bool `toml:"allow_my_account"`
 }
 

@@ -30,7 +30,8 @@ type oidcModuleSettings struct {
 	Kind string `toml:"kind"`
 	// The TPM's device, or the vendor's PKCS#11 library. Default: for a TPM, `/dev/tpmrm0`. Limits: an absolute path.
 	Path string `toml:"path"`
-	// The file with the PIN. For a TPM, `strongroom connect portal key` makes it. Limits: one line of up to 255 bytes, mode 600. Required.
+	// The file with the PIN. For a TPM, `strongroom connect portal key` generates it. Limits: one line of up to 255
+	// bytes, mode 600. Required.
 	PINFile string `toml:"pin_file" path:""`
 	// The token's label. A token needs this, `serial`, or both. Limits: not for a TPM.
 	TokenLabel string `toml:"token_label"`

@@ -22,15 +22,15 @@ var portalExample string
 // Portal serves the pages on which people enrol and look after their credentials.
 var Portal = Connector{
 	Name: "portal", Example: portalExample, open: openPortal,
-	Short: "Serve the portal, where people enrol, manage their second factor and sign in",
-	Long: "Serves the pages for invitations, for a person's own account, and for stopping a reset. It needs the key of a front-end.\n" +
-		"Several portals with the same secret_file can stand behind one load balancer.",
+	Short: "Serve the portal, where users enrol, manage their second factor and sign in",
+	Long: "Serves the pages for invitations, for a user's own account, and for stopping a reset. It needs the key of a front-end.\n" +
+		"Several portals with the same secret_file can run behind one load balancer.",
 }
 
 // portalSettings is the TOML file of `strongroom connect portal`.
 type portalSettings struct {
 	webSettings
-	// The address at which people reach the portal. Limits: no path; only localhost may have http. Required.
+	// The address at which users reach the portal. Limits: no path; only localhost may have http. Required.
 	URL string `toml:"url"`
 	// The name that pages and authenticator apps show. Limits: up to 64 bytes, without a colon. Required.
 	Company string `toml:"company"`
@@ -39,25 +39,25 @@ type portalSettings struct {
 	waiverSettings
 	// The logo, which is shown on white. Limits: SVG, PNG, JPEG or WebP of up to 256 KiB.
 	LogoFile string `toml:"logo_file" path:""`
-	// Whom people ask. It follows "Need help? Ask". Limits: up to 200 bytes. Required.
+	// The support contact. It follows "Need help? Ask". Limits: up to 200 bytes. Required.
 	Help string `toml:"help"`
 	// The file with the secret that seals cookies and forms, the same for all portals. Limits: one line of 32 to 253 random bytes,
 	// mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
-	// People who have never had a second factor can enrol with their password alone. Whoever knows the password first gets the
-	// account. Limits: needs `ldap`.
+	// Users who have never had a second factor can enrol with their password alone. Anyone who uses the password first
+	// gets the account. Limits: needs `ldap`.
 	EnrolWithPassword bool `toml:"enrol_with_password"`
-	// An invitation can end with a passkey alone. Set it if none of your services asks for a code, as a VPN does. Otherwise, people set up
+	// An invitation can end with a passkey alone. Set it if none of your services asks for a code, as a VPN does. Otherwise, users set up
 	// an app or a trusted device first.
 	PasskeyIsEnough bool `toml:"passkey_is_enough"`
 	// The `countries` of your SMS connector, so that the portal takes no number that would get no code. Default: all.
 	PhoneCountries []string `toml:"phone_countries" example:"[\"CH\", \"DE\"]"`
-	// People can change their password after their second factor, whether it has expired or not. Limits: needs `ldap`.
+	// Users can change their password after their second factor, whether it has expired or not. Limits: needs `ldap`.
 	ChangeExpiredPasswords bool `toml:"change_expired_passwords"`
 	// Domains that are removed from names, on the page for the password and in OpenID requests.
 	StripDomains []string `toml:"strip_domains" example:"[\"ACME\", \"acme.example\"]"`
-	// The file with the secret of the tenant's front-end webhook. With it, the portal mails owners about changes to their accounts.
-	// Limits: mode 600; needs `ldap` and `smtp`.
+	// The file with the secret of the tenant's front-end webhook. With it, the portal emails owners about changes to
+	// their accounts. Limits: mode 600; needs `ldap` and `smtp`.
 	WebhookSecretFile *string `toml:"webhook_secret_file" path:""`
 	// Your tenant's name, to check the receipts of codes as well as those of passkeys. Then no browser is trusted. Limits: the
 	// tenant's policy needs `passkey_rp_id`.
@@ -68,11 +68,11 @@ type portalSettings struct {
 	LDAP *ldapSettings `toml:"ldap"`
 	// The mail server, for notices and invitations.
 	SMTP *smtpSettings `toml:"smtp"`
-	// OpenID Connect: sign-in services send people to the portal for their second factor.
+	// OpenID Connect: sign-in services send users to the portal for their second factor.
 	OIDC *oidcSettings `toml:"oidc"`
-	// Web Push, which rings trusted devices. Without it, people open the app themselves.
+	// Web Push, which sends notifications to trusted devices. Without it, users open the app themselves.
 	Push *pushSettings `toml:"push"`
-	// Lets people set a new password in the directory from a trusted device. Limits: needs `ldap`, and `allow_web_reset`
+	// Lets users set a new password in the directory from a trusted device. Limits: needs `ldap`, and `allow_web_reset`
 	// in the tenant's policy; not with `receipts_for_tenant`.
 	PasswordReset *passwordResetSettings `toml:"password_reset"`
 	// The app for trusted devices. The portal serves it without this table too, wherever the tenant's policy allows it.

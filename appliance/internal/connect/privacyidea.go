@@ -21,14 +21,15 @@ var privacyIDEAExample string
 var PrivacyIDEA = Connector{
 	Name: "privacyidea", Example: privacyIDEAExample, open: openPrivacyIDEA,
 	Short: "Answer privacyIDEA's plugins, for Keycloak, AD FS, Windows logon and others",
-	Long: "Answers /validate/check and its companions over HTTPS. The plugin's host has to check the password. A caller is known by\n" +
-		"its secret and its network. Connectors keep no state, so several can stand behind one load balancer.",
+	Long: "Answers /validate/check and related endpoints over HTTPS. The plugin's host has to check the password. A caller is identified by\n" +
+		"its secret and its network. Connectors are stateless, so several can run behind one load balancer.",
 }
 
 // privacyIDEASettings is the TOML file of `strongroom connect privacyidea`.
 type privacyIDEASettings struct {
 	webSettings
-	// The directory in which names are looked up. With it, leavers are refused at once, and so is everybody who isn't in it.
+	// The directory in which names are looked up. With it, offboarded users are rejected at once, and so is anyone who
+	// isn't in it.
 	LDAP *ldapSettings `toml:"ldap"`
 	// One table for each plugin. Its URL is `https://HOST:PORT/SECRET`. Required.
 	Clients []pluginSettings `toml:"clients"`
@@ -43,7 +44,7 @@ type pluginSettings struct {
 	serviceSettings
 	// The plugin URL-encodes each value twice, as those for Keycloak and Shibboleth do.
 	DoubleEncoded bool `toml:"double_encoded"`
-	// The plugin sends the person's IP address in each call, and they can't choose it.
+	// The plugin sends the user's IP address in each call, and they can't choose it.
 	// Otherwise, rules take it for unknown.
 	SendsAddress bool `toml:"sends_address"`
 	nameSettings

@@ -17,10 +17,10 @@ import (
 
 // pushSettings is the portal's table [push].
 type pushSettings struct {
-	// The file with the VAPID key, the same for all portals. `strongroom connect portal push-key FILE` makes it. Limits: mode 600.
-	// Required.
+	// The file with the VAPID key, the same for all portals. `strongroom connect portal push-key FILE` generates it.
+	// Limits: mode 600. Required.
 	KeyFile string `toml:"key_file" path:""`
-	// How a push service can reach you. Apple refuses a name that isn't public, such as one under `.local`. Default: the portal's `url`.
+	// How a push service can reach you. Apple rejects a name that isn't public, such as one under `.local`. Default: the portal's `url`.
 	// Limits: `mailto:ADDRESS` or an `https` URL.
 	Contact string `toml:"contact" example:"\"mailto:it@acme.example\""`
 	// The push services that may be used, on port 443 and at public addresses. Default: those of Apple, Google, Mozilla and Microsoft.
@@ -32,7 +32,7 @@ type pushSettings struct {
 	// The proxy for the push services. Default: the environment's `HTTPS_PROXY`. Limits: `http://[USER:PASSWORD@]HOST:PORT`, or the
 	// same with `https` or `socks5`.
 	Proxy string `toml:"proxy" example:"\"http://proxy.acme.example:3128\""`
-	// The authority of the push services' certificates, such as that of a proxy that inspects TLS. Default: those of the system.
+	// The CA of the push services' certificates, such as that of a proxy that inspects TLS. Default: those of the system.
 	CAFile string `toml:"ca_file" path:""`
 }
 

@@ -27,11 +27,11 @@ var radiusExample string
 var RADIUS = Connector{
 	Name: "radius", Example: radiusExample, open: openRadius,
 	Short: "Answer RADIUS, for VPN gateways and older clients",
-	Long: `Runs a RADIUS server (UDP, PAP). User-Name is the account. The configuration says what User-Password has: a code
+	Long: `Runs a RADIUS server (UDP, PAP). User-Name is the account. The configuration says what User-Password contains: a code
 or an app password, the password with a code at its end, or the password alone: then the server asks for the code. With
-a table [ldap], the server checks the password first. Without it, the gateway has to.
+an [ldap] section, the server checks the password first. Without it, the gateway has to.
 
-While the server can't reach the cluster or the directory, or the cluster refuses its key, it doesn't answer. Each request
+While the server can't reach the cluster or the directory, or the cluster rejects its key, it doesn't answer. Each request
 must have a Message-Authenticator, unless its gateway has require_message_authenticator = false.`,
 }
 
@@ -89,7 +89,7 @@ type radiusSettings struct {
 	Listen string `toml:"listen" example:"\"192.0.2.10:1812\""`
 	// A second address, for gateways that send accounting to a port of its own. Limits: IP:PORT.
 	ListenAccounting *string `toml:"listen_accounting" example:"\"192.0.2.10:1813\""`
-	// Whom refused people ask. It follows "Ask". Default: `your help desk`. Limits: up to 100 bytes.
+	// The support contact for rejected users. It follows "Ask". Default: `your help desk`. Limits: up to 100 bytes.
 	Help string `toml:"help"`
 	waiverSettings
 	// The directory that checks passwords. Without it, the gateways have to check them.
@@ -104,10 +104,10 @@ type radiusClientSettings struct {
 	// The file with the shared secret. Limits: one line of 16 to 253 bytes, mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
 	serviceSettings
-	// What people may type as their password. Limits: `challenge`, `password_and_code`, `code` or `app_password`; the last can be
+	// What users may type as their password. Limits: `challenge`, `password_and_code`, `code` or `app_password`; the last can be
 	// combined with `code` or with `password_and_code`. Required.
 	Accepts []string `toml:"accepts" example:"[\"code\", \"app_password\"]"`
-	// The gateway refuses a wrong password by itself. The directory then only looks people up.
+	// The gateway rejects a wrong password itself. The directory then only looks users up.
 	GatewayChecksPassword bool `toml:"gateway_checks_password"`
 	// With `password_and_code` and a directory: the length of a code that follows the password without a comma. Default: 6.
 	// Limits: 6, 7 or 8.
@@ -116,17 +116,18 @@ type radiusClientSettings struct {
 	RequireMessageAuthenticator bool `toml:"require_message_authenticator" default:"true"`
 	nameSettings
 	radiusAttributeSettings
-	// The groups whose members may use the gateway, by distinguished name or id. Default: everybody. Limits: needs `ldap`.
+	// The groups whose members may use the gateway, by distinguished name or id. Default: everyone. Limits: needs `ldap`.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=vpn,ou=groups,dc=acme,dc=example\"]"`
-	// The gateway puts the person's IP address into Calling-Station-Id, and they can't choose it. Otherwise, rules take it for unknown.
+	// The gateway puts the user's IP address into Calling-Station-Id, and they can't choose it. Otherwise, rules treat it as unknown.
 	SendsAddress bool `toml:"sends_address"`
-	// The first of these groups that has the person replaces the gateway's `class` and `filter_id`. Limits: needs `ldap`.
+	// The first of these groups that contains the user replaces the gateway's `class` and `filter_id`. Limits: needs
+	// `ldap`.
 	Groups []radiusGroupSettings `toml:"groups"`
-	// Sends the names of all of a person's groups. Somebody whose groups don't fit into an answer is rejected. Limits: needs `ldap`.
+	// Sends the names of all of a user's groups. A user whose groups don't fit into an answer is rejected. Limits: needs `ldap`.
 	SendGroups *radiusGroupListSettings `toml:"send_groups"`
 	// How the gateway encodes names and passwords. Default: `utf-8`. Limits: `utf-8`, `latin-1` or `utf-8-or-latin-1`.
 	Encoding string `toml:"encoding"`
-	// Accounting requests are answered, and not recorded. Some gateways disconnect people otherwise.
+	// Accounting requests are answered, and not recorded. Some gateways disconnect users otherwise.
 	AcknowledgeAccounting bool `toml:"acknowledge_accounting"`
 }
 
@@ -134,7 +135,7 @@ type radiusGroupSettings struct {
 	// The distinguished name or the id of the group. Required.
 	DN string `toml:"dn" example:"\"cn=admins,ou=groups,dc=acme,dc=example\""`
 	// True: the attributes restrict, so distribution lists count. False: they give rights, so lists and a missing group are skipped.
-	// Default: people are rejected in both cases.
+	// Default: users are rejected in both cases.
 	Restricts *bool `toml:"restricts"`
 	radiusAttributeSettings
 }

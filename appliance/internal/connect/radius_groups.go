@@ -22,8 +22,8 @@ type radiusGroupListSettings struct {
 	Separator string `toml:"separator"`
 	// Begins each attribute. Limits: up to 32 bytes.
 	Prefix string `toml:"prefix"`
-	// The groups under `under` by which the gateway restricts people. They are sent even as distribution lists, and
-	// under these names after a rename or a move. While one is missing, everybody is rejected.
+	// The groups under `under` by which the gateway restricts users. They are sent even as distribution lists, and
+	// under these names after a rename or a move. While one is missing, everyone is rejected.
 	// Limits: distinguished names.
 	RestrictingGroups []string `toml:"restricting_groups" example:"[\"cn=contractors,ou=groups,dc=acme,dc=example\"]"`
 }

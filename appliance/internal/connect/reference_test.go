@@ -29,7 +29,7 @@ const referenceIntroduction = `# Reference of all settings
 <!-- Generated from the comments of the settings' structs by "go generate ./appliance/internal/connect". Don't edit it. -->
 
 Look up the type, default, limits and meaning of each setting here. All files are TOML. Nodes and connectors read theirs at the start,
-and refuse unknown keys. In the files of clients and connectors, paths are relative to the file. A key such as ´ldap.urls´ is ´urls´ in
+and reject unknown keys. In the files of clients and connectors, paths are relative to the file. A key such as ´ldap.urls´ is ´urls´ in
 the table ´[ldap]´, and ´clients[].service´ is ´service´ in each table ´[[clients]]´. A required key of an optional table is needed only
 with that table.
 `

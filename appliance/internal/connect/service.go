@@ -25,7 +25,8 @@ type serviceConfig struct {
 }
 
 type monitoringSettings struct {
-	// The address of `/metrics`, `/livez` and `/readyz`, over plain HTTP. Keep it on an inner network. Default: off. Limits: HOST:PORT.
+	// The address of `/metrics`, `/livez` and `/readyz`, over plain HTTP. Keep it on an internal network. Default: off.
+	// Limits: HOST:PORT.
 	MetricsListen string `toml:"metrics_listen"`
 }
 

@@ -22,9 +22,9 @@ var siemExample string
 // SIEM sends each entry of the key-usage log to a SIEM.
 var SIEM = Connector{
 	Name: "siem", Example: siemExample, open: openSIEM,
-	Short: "Send each entry of the key-usage log to a SIEM",
+	Short: "Forward the audit log to a SIEM",
 	Long: `Sends each entry as a JSON event over syslog (RFC 5424, TLS), or appends it to a file: in order, and at least once. While
-the SIEM is away, the events wait in the log. strongroom audit compare finds the events that a SIEM has lost.`,
+the SIEM is unreachable, the events wait in the log. strongroom audit compare finds the events that a SIEM has lost.`,
 }
 
 // siemSettings is the TOML file of `strongroom connect siem`.
@@ -34,7 +34,7 @@ type siemSettings struct {
 	File string `toml:"file" path:""`
 	// The receiver of syslog over TLS. Limits: HOST:PORT; give either this or `file`.
 	Syslog string `toml:"syslog"`
-	// The authority of the receiver's certificate, in PEM, DER or PKCS #7. Default: those of the system.
+	// The CA of the receiver's certificate, in PEM, DER or PKCS #7. Default: those of the system.
 	Authority string `toml:"syslog_authority" path:""`
 	// The client certificate for a receiver that asks for one, in PEM, DER or PKCS #7. Limits: needs `syslog_key`.
 	Certificate string `toml:"syslog_certificate" path:""`

@@ -26,8 +26,8 @@ var smsExample string
 // SMS is a tenant's gateway for text messages and calls.
 var SMS = Connector{
 	Name: "sms", Example: smsExample, open: openSMS, Keyless: true,
-	Short: "Send a tenant's text messages and calls through Twilio, Kannel or another provider",
-	Long: "Receives the tenant's webhook gateway, and sends each text or call through a provider's HTTP API. If one provider fails,\n" +
+	Short: "Send a tenant's SMS and voice calls through Twilio, Kannel or another provider",
+	Long: "Receives the tenant's webhook gateway, and sends each SMS or call through a provider's HTTP API. If one provider fails,\n" +
 		"it tries the next. It needs the webhook's secret, and no key.",
 }
 
@@ -41,7 +41,7 @@ type smsSettings struct {
 	Countries []string `toml:"countries" example:"[\"CH\", \"DE\"]"`
 	// Codes an hour for one number of one account. Notices are counted apart. Limits: 1 to 1000.
 	PerHour int `toml:"per_hour" default:"10"`
-	// Codes an hour for all numbers together. It bounds the cost of fraud. The default lets 20,000 people get a code in one hour: half
+	// Codes an hour for all numbers together. It bounds the cost of fraud. The default lets 20,000 users get a code in one hour: half
 	// of them at once, and half while the limit refills. Limits: 1 to 1000000.
 	TotalPerHour int `toml:"total_per_hour" default:"10000"`
 	// The name with which each message begins. It counts towards the 160 letters of one SMS. Default: none. Limits: up to 64 bytes.
@@ -61,7 +61,7 @@ type providerSettings struct {
 	User string `toml:"user"`
 	// The file with the provider's password or token. Templates can use it as `{password}`. Limits: one line of up to 4,096 bytes, mode 600.
 	PasswordFile *string `toml:"password_file" path:""`
-	// The template of the request that sends a text message.
+	// The template of the request that sends an SMS.
 	Text *requestSettings `toml:"text"`
 	// The template of the request that makes a call.
 	Voice *requestSettings `toml:"voice"`

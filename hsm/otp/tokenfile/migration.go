@@ -23,7 +23,7 @@ import (
 //	otpauth-migration://offline?data=BASE64
 //
 // The data is a protocol buffer. There is no specification; what follows was read out of the app in 2020 and is what all
-// who read it agree on (Aegis, KeePassOTP and others; see appliance/docs/administer/import-formats.md):
+// who read it agree on (Aegis, KeePassOTP and others; see appliance/docs/reference/import-formats.md):
 //
 //	message Payload {
 //	  repeated Token token = 1;

@@ -24,7 +24,8 @@ type Config struct {
 		// The node's name for as long as its disk lives. A node whose disk was lost rejoins under a new one. Limits: 1 to 63 lower-case
 		// letters, digits and inner hyphens. Required.
 		ID string `toml:"id"`
-		// The folder with the node's identity, Raft's log and the state. It is made if it isn't there. Limits: an absolute path. Required.
+		// The folder with the node's identity, Raft's log and the state. It is created if it is missing. Limits: an
+		// absolute path. Required.
 		DataDir string `toml:"data_dir"`
 	} `toml:"node"`
 	Cluster struct {
@@ -45,12 +46,12 @@ type Config struct {
 		Advertise string `toml:"advertise"`
 		// More host names and IP addresses for the node's certificate. Limits: up to 16.
 		Names []string `toml:"names"`
-		// The address of `/metrics`, `/livez` and `/readyz`, over plain HTTP. Keep it on an inner network. Default: off. Limits:
-		// HOST:PORT.
+		// The address of `/metrics`, `/livez` and `/readyz`, over plain HTTP. Keep it on an internal network. Default:
+		// off. Limits: HOST:PORT.
 		MetricsListen string `toml:"metrics_listen"`
 	} `toml:"api"`
 	Audit struct {
-		// The address at which everybody can read the key-usage log, over plain HTTP. The log names clients, operators and nodes, and the
+		// The address at which anyone can read the audit log, over plain HTTP. The log names clients, operators and nodes, and the
 		// pseudonyms of accounts. Default: off. Limits: HOST:PORT.
 		PublicListen string `toml:"public_listen"`
 	} `toml:"audit"`
@@ -74,7 +75,7 @@ type Config struct {
 		MinFreeMiB int `toml:"min_free_mib"`
 	} `toml:"limits"`
 	Place struct {
-		// A database of addresses in MaxMind's format, such as GeoLite2-City. With it, people are told where a sign-in comes from. Limits:
+		// A GeoIP database in MaxMind's format, such as GeoLite2-City. With it, users see where a sign-in comes from. Limits:
 		// an absolute path.
 		MMDB string `toml:"mmdb"`
 	} `toml:"place"`
@@ -129,7 +130,7 @@ type Module struct {
 
 // Backup says where the node puts backups by itself, and how often. S3 needs the last three.
 type Backup struct {
-	// Where the node puts backups by itself. Default: off. Limits: an absolute path, or `s3://BUCKET/PREFIX`.
+	// Where the node writes scheduled backups. Default: off. Limits: an absolute path, or `s3://BUCKET/PREFIX`.
 	To string `toml:"to"`
 	// The node makes one backup in each such period. Limits: at least 1s.
 	Every time.Duration `toml:"every"`
