@@ -84,10 +84,14 @@ func (p *myAccount) showLossQuestion(w http.ResponseWriter, r *http.Request, c a
 	if response == suspendLost && data["Warning"] != "ask.locks-out" {
 		data["Warning"] = "ask.lost-suspend.signs-out"
 	}
-	if !c.account.Protection.KeysOnly {
-		all := naming.ListCredentials(c.account, c.Name, p.languageOf(r))
-		data["Numbers"] = slices.DeleteFunc(all, func(k naming.Credential) bool { return !isActiveNumber(k.Credential) })
+
+	numbers := map[string]string{} // by id; plain values, because a reload reads them from JSON
+	for _, k := range naming.ListCredentials(c.account, c.Name, p.languageOf(r)) {
+		if isActiveNumber(k.Credential) && !c.account.Protection.KeysOnly {
+			numbers[k.ID] = k.Phone.Masked
+		}
 	}
+	data["Numbers"] = numbers
 	p.renderPage(w, r, view{Page: "question", Title: "ask.lost.title", Data: data})
 }
 

@@ -146,7 +146,8 @@ func (w *accountWalk) unfoldRows() {
 // findLostPhone reads the makers' links, and follows none.
 func (w *accountWalk) findLostPhone() {
 	checkLinks := func(screen string) {
-		hosts := w.UseElement(".find-phone", `[...e.querySelectorAll("a[rel=noreferrer]")].map((a) => a.host).join(" ")`)
+		const unfolded = ".find-phone:not(details:not([open]) *)"
+		hosts := w.UseElement(unfolded, `[...e.querySelectorAll("a[rel=noreferrer]")].map((a) => a.host).join(" ")`)
 		if hosts != "www.icloud.com www.google.com smartthingsfind.samsung.com" {
 			w.T.Errorf("%s links to %s", screen, hosts)
 		}
@@ -160,7 +161,7 @@ func (w *accountWalk) findLostPhone() {
 	w.Click("#lost-phone [value=lost]")
 	w.seeScreen("suspend-lost", "you need no code")
 	w.Click("#sure")
-	w.seeScreen("suspended-lost", "It is suspended")
+	w.seeScreen("suspended-lost", "The lost device is suspended")
 
 	w.enterPassword(site.ChosenPassword)
 	w.enterBackupCode()

@@ -53,6 +53,7 @@ func (w *historyWalk) takeAllJourneys() {
 	w.enrolDevice()
 	w.signInToApplication()
 	w.answerPrompt()
+	w.leaveSingleSignOn()
 	w.signIn()
 	w.addPhone()
 	w.addSecrets()
@@ -203,6 +204,13 @@ func (w *historyWalk) redeemCode(client, verifier string) {
 	w.site.VerifyTokens(w.site.CallBackChannel(site.BackChannelCall{Path: "/oidc/token", Client: client, Form: form}))
 	w.Leave("history.back()")
 	w.See(w.Language+"-finished", "You have done this step")
+}
+
+func (w *historyWalk) leaveSingleSignOn() {
+	w.Open(w.site.PortalURL)
+	w.disturb("account-by-sso", "#two-factor")
+	w.Click("#sign-out")
+	w.AwaitElement("#user")
 }
 
 func (w *historyWalk) signIn() {

@@ -94,12 +94,17 @@ func checkLossReportWithoutProof(s *site.Site, login string) {
 	s.SignInWithCode(login, s.IssuePass(login)[0]).ChangeAccount(report).RequireText("needs your second factor")
 	e.trusted.Restart()
 	question := e.trusted.EnterPassword(login).Submit("/change", report).RequireText("This signs you out here too")
+	for _, k := range s.ReadAccount(login).Credentials {
+		if k.ID == number {
+			question.RequireText("Also suspend the number " + k.Phone.Masked)
+		}
+	}
 	if open := s.ReadAccount(login).SignIns; len(open) > 0 {
 		s.T.Errorf("the lost phone shows %+v", open)
 	}
 
 	question.Submit("/change", site.Fields{"sure": "yes", "numbers": number}).
-		RequireName("password").RequireText("It is suspended").RequireText("Your app passwords no longer work")
+		RequireName("password").RequireText("The lost device is suspended").RequireText("Your app passwords no longer work")
 	e.expectState(phone, wire.StateSuspended)
 	e.expectState(number, wire.StateSuspended)
 	if e.session.IsSignedIn() || s.JoinWiFi(login, e.appPassword).IsAccept() {
@@ -161,6 +166,8 @@ func checkEachConnectorReportsADisabledUser(s *site.Site) {
 
 func checkSynchronisationReportsANewPassword(s *site.Site) {
 	e, synchroniser := hireEmployee(s, "sven"), s.NewSynchroniser(s.LDAPTable())
+	synchroniser.Cluster = s.Node.NewConnectorClient("tenant/" + site.Tenant + "/enroller/sync")
+
 	s.Directory.Disable("sven")
 	s.ChangeDirectoryPassword("sven", site.ChosenPassword)
 	s.Directory.Disable("sven") // slapd lifts its lock with a new password

@@ -94,7 +94,7 @@ func TestPasswordChangeFromAnApplicationObeysTheRulesOfMyAccount(t *testing.T) {
 	}})
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword("ann").EnterCode(app.NextCode()).
-		Browser.Get("/new-password").RequireName("password")
+		Browser.Get("/new-password").RequireName("step")
 
 	for _, rule := range []wire.Rule{{Deny: true}, {Methods: []string{wire.MethodPasskey}}} {
 		b := s.NewBrowser()

@@ -161,7 +161,7 @@ func reportPhoneLost(b *breakIn) {
 
 func reportPhoneLostInTrustedBrowser(b *breakIn) {
 	b.enterPassword(b.laptop)
-	b.laptop.ChangeAccount(site.Fields{"do": "lost", "id": b.phone.ID}).RequireText("It is suspended")
+	b.laptop.ChangeAccount(site.Fields{"do": "lost", "id": b.phone.ID}).RequireText("The lost device is suspended")
 	b.keepStolenPhone()
 }
 

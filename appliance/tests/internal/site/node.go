@@ -163,9 +163,20 @@ func (n *ServedNode) IssueCredentials(identity string) client.Folder {
 // NewClient makes a client of the API, for an identity as in IssueCredentials.
 func (n *ServedNode) NewClient(identity string) *client.Client {
 	n.T.Helper()
+	return n.newClientAt(n.Address, identity)
+}
+
+// NewConnectorClient returns a client that lives by the machine's clock, as connectors and the directory do.
+func (n *ServedNode) NewConnectorClient(identity string) *client.Client {
+	n.T.Helper()
+	return n.newClientAt(n.ConnectorAddress, identity)
+}
+
+func (n *ServedNode) newClientAt(address, identity string) *client.Client {
+	n.T.Helper()
 	config, err := n.IssueCredentials(identity).TLS()
 	rig.Check(n.T, err)
-	c, err := client.New(client.Config{Nodes: []string{n.Address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
+	c, err := client.New(client.Config{Nodes: []string{address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
 	rig.Check(n.T, err)
 	n.T.Cleanup(c.Close)
 	return c
