@@ -52,12 +52,17 @@ func (o *connection) addDrill(c *cobra.Command) *cobra.Command {
 	return o.addConnectionFlags(c)
 }
 
+// errForeignBackup fails a drill whose backup would restore another history than the running cluster's.
+var errForeignBackup = errors.New("the safe can restore this backup, but it has audit log entries that the cluster " +
+	"lacks. The nodes' disks were rolled back, or a rival copy of the cluster made it. " +
+	`Keep the file, and see "After a snapshot rollback" in backup.md`)
+
 // runDrill opens the safe, rehearses a restore, and tells the cluster if that answers.
 func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.Backup, named []string) (*drillSummary, error) {
+	var seen *wire.Cluster
 	cluster, _, unreached := o.connect()
 	if unreached == nil {
 		defer cluster.Close()
-		var seen *wire.Cluster
 		if seen, unreached = cluster.GetCluster(ctx); unreached == nil {
 			s.WarnIfOnNode(ctx, seen.Nodes)
 		}
@@ -74,6 +79,12 @@ func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.
 		return nil, failure
 	}
 
+	if unreached == nil && failure == nil {
+		var isForeign bool
+		if isForeign, unreached = backups.IsForeign(ctx, drill.Files.Newest(), seen, cluster.LogResource); isForeign {
+			failure = errForeignBackup
+		}
+	}
 	if unreached == nil {
 		unreached = s.ReportDrill(ctx, cluster, drill, failure)
 	}
