@@ -342,3 +342,22 @@ func TestRewrittenLog(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestExportNamesALogThatIsShorterThanTheCheckpoint(t *testing.T) {
+	rolledBack := makeLog(t, audittest.Config{Trees: []int64{20}})
+	lost := makeLog(t, audittest.Config{Trees: []int64{30, 5}})
+	exportSince := func(tree int, size int64) error {
+		config := export.Config{Out: filepath.Join(t.TempDir(), "export"), Since: headAt(t, lost, tree, size)}
+		_, err := export.Run(t.Context(), rolledBack, config)
+		return err
+	}
+
+	if err := exportSince(0, 20); err != nil {
+		t.Errorf("a checkpoint of the log's size: %v", err)
+	}
+	for name, err := range map[string]error{"a lost entry": exportSince(0, 21), "a lost tree": exportSince(1, 5)} {
+		if err == nil || !strings.Contains(err.Error(), "log is shorter than the earlier checkpoint") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func planSince(earlier *audit.SignedHead, trees []Tree) (since *Since, caveat st
 		return nil, fmt.Sprintf("the export can't be compared with the earlier checkpoint, because a restore has lost "+
 			"all of its tree %s. Use a checkpoint from before the backup", since.Tree)
 	case k < 0:
-		return since, "" // the manifest's validation refuses it
+		return since, "" // checkLogReachesSince refuses it
 	}
 
 	t := trees[k]
@@ -39,6 +39,26 @@ func planSince(earlier *audit.SignedHead, trees []Tree) (since *Since, caveat st
 		return nil, describeDeletedSince(earlier, beginning)
 	}
 	return since, ""
+}
+
+// checkLogReachesSince refuses to export a log that ends before the earlier checkpoint, and says what that means.
+func (m *Manifest) checkLogReachesSince() error {
+	if m.Since == nil {
+		return nil
+	}
+
+	var size int64
+	if k := slices.IndexFunc(m.Trees, func(t ManifestTree) bool { return t.Name == m.Since.Tree }); k >= 0 {
+		size = m.Trees[k].Size
+	}
+	if m.Since.Size <= size {
+		return nil
+	}
+	return fmt.Errorf("the cluster's log is shorter than the earlier checkpoint: tree %s has %d signed entries, "+
+		"and the checkpoint has %d. Unless you are reading from an archive or a node that is behind, entries are lost: "+
+		"the nodes' disks were rolled back, or a rival copy of the cluster signed the checkpoint. "+
+		"Keep the earlier export as evidence, export again without --since, and tell the operators: "+
+		`see "After a snapshot rollback" in backup.md`, m.Since.Tree, size, m.Since.Size)
 }
 
 func describeDeletedSince(earlier *audit.SignedHead, beginning int64) string {

@@ -114,6 +114,9 @@ func planExport(ctx context.Context, s Source, c Config) (*exportState, error) {
 	if v.Manifest.Since, caveat = planSince(c.Since, trees); caveat != "" {
 		v.Caveats = append(v.Caveats, caveat)
 	}
+	if err := v.Manifest.checkLogReachesSince(); err != nil {
+		return nil, err
+	}
 	if err := v.resolveRange(ctx, s, trees); err != nil {
 		return nil, err
 	}
