@@ -164,6 +164,24 @@ func TestSetRetentionTurnsDeletionOffOnlyWithZeroDays(t *testing.T) {
 	}
 }
 
+func TestSetRetentionSignedAtLevel7IsRefusedAtLevel8(t *testing.T) {
+	l := newKeptLog(t)
+	open := l.decide(&sevenDays, "alice")
+	if !strings.Contains(open.Text, "\nautomatic deletion: on -> off\n") {
+		t.Fatalf("at level 7, operators sign:\n%s", open.Text)
+	}
+
+	l.Set([]byte(levelRecord), Encode(Level{Number: levelRetentionKeepsDeletion}))
+	if got := l.approve(t, l.operators, "bob", open); got != account.Conflict || l.keepDays(t) != 90 {
+		t.Errorf("the last approval is %v, and the log is kept for %d days", got, l.keepDays(t))
+	}
+
+	again := l.decide(&sevenDays, "alice", "bob")
+	if !strings.Contains(again.Text, "\nautomatic deletion: stays on\n") || l.keepDays(t) != 7 {
+		t.Errorf("the log is kept for %d days after:\n%s", l.keepDays(t), again.Text)
+	}
+}
+
 func TestCopyReportsHaveGoldenTexts(t *testing.T) {
 	l := newReportedLog(t)
 	report := CopyReport{Checked: 9, Finding: CopyIntact, Storage: StorageID{1}, Oldest: 2, Unbroken: 3, UnbrokenTime: 4}
