@@ -164,6 +164,7 @@ func checkNodeHasPIN(f *recoveryFacts) []wire.Trouble {
 	})
 }
 
+// checkPINIsSealed names the setting and not its path, so that the status can merge the warnings of several nodes.
 func checkPINIsSealed(f *recoveryFacts) []wire.Trouble {
 	if f.pinFileError != nil {
 		return warnIf(true, wire.Trouble{
@@ -174,7 +175,7 @@ func checkPINIsSealed(f *recoveryFacts) []wire.Trouble {
 
 	return warnIf(f.pinFileInClear != "", wire.Trouble{
 		Node: f.node, Fix: "Seal it: see hardening.md.",
-		Text: fmt.Sprintf("node %s: its PIN is in clear in %s, so a thief of the machine can use its keys, and open backups",
-			f.node, f.pinFileInClear),
+		Text: "node " + f.node + ": the PIN is in clear in module.pin_file, " +
+			"so a thief of the machine can use its keys, and open backups",
 	})
 }

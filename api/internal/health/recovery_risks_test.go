@@ -72,3 +72,10 @@ func TestRisksNameAPINThatIsNotChecked(t *testing.T) {
 		t.Errorf("got %+v", risks)
 	}
 }
+
+func TestRisksNameTheSettingOfAPINInClear(t *testing.T) {
+	risks := checkPINIsSealed(&recoveryFacts{node: "n1", pinFileInClear: "/etc/n1/pin"})
+	if len(risks) != 1 || !strings.Contains(risks[0].Text, "module.pin_file") || strings.Contains(risks[0].Text, "/") {
+		t.Errorf("got %+v", risks)
+	}
+}
