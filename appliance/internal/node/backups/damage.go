@@ -80,7 +80,8 @@ func (s *Schedule) verifyUnlessUnchanged(ctx context.Context, in store, name str
 // bucketListPause is the time between two listings of a bucket by haveFilesChanged. Providers charge for each one.
 const bucketListPause = time.Minute
 
-// haveFilesChanged reports whether a backup has come or gone since the store was read last. It reads only the names.
+// haveFilesChanged reports whether a backup has come, gone or changed since the store was read last. It reads no
+// content.
 func (s *Schedule) haveFilesChanged(ctx context.Context) bool {
 	if strings.HasPrefix(s.To, s3Scheme) && time.Since(s.listedAt) < bucketListPause {
 		return false
@@ -95,5 +96,23 @@ func (s *Schedule) haveFilesChanged(ctx context.Context) bool {
 	if err != nil && !isNotExist(err) {
 		return s.Node.LastBackup.Load().Err == nil // after a failure, Run has its own pauses
 	}
-	return !maps.Equal(names, s.names)
+	return !maps.Equal(names, s.names) || s.forgetChangedFiles(ctx, in)
+}
+
+// forgetChangedFiles removes the files of the newest series from s.verified if they were written to, and reports
+// whether there were any. So each change counts once, even if the node can't verify the file now.
+func (s *Schedule) forgetChangedFiles(ctx context.Context, in store) (hasChanged bool) {
+	for _, i := range newestSeriesIndexes(s.known) {
+		name := s.known[i].name
+		was, isVerified := s.verified[name]
+		if !isVerified {
+			continue
+		}
+
+		if stamp, err := readStamp(ctx, in, name); err == nil && stamp != was {
+			delete(s.verified, name)
+			hasChanged = true
+		}
+	}
+	return hasChanged
 }

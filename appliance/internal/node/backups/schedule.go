@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ const firstRetry = time.Minute
 const catchUpPause, maxCatchUps = 2 * time.Second, 10
 
 // Run makes the backups that are due until ctx ends. It looks at once when the epoch, the keys, the operators,
-// the root or the voters have changed, and when a file has come or gone.
+// the root or the voters have changed, and when a file has come, gone or changed.
 func (s *Schedule) Run(ctx context.Context) {
 	var next time.Time
 	var served backup.About // the present at the last look, if the node could make backups then
@@ -154,13 +155,16 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	}
 	from := nextLogStart(s.known, present, s.Keep)
 	if damage != nil || len(s.foreign) > 0 { // a restore must need none of those files
-		from, trouble = 0, errors.Join(trouble, damage)
+		from = 0
+	}
+	if damage != nil {
+		s.Log.Error("replacing a damaged backup; check the storage", "error", damage)
 	}
 
-	s.publishStatus(present, s.Node.LastBackup.Load().Err) // a large backup takes minutes
+	s.publishStatus(present, cmp.Or(damage, s.Node.LastBackup.Load().Err)) // a large backup takes minutes
 	made, err := s.createBackup(ctx, in, from)
 	if err != nil {
-		return errors.Join(err, trouble)
+		return errors.Join(err, trouble, damage)
 	}
 	s.Log.Info("made a backup", "name", made.name, "log_entries", made.Entries())
 	s.names[made.name], s.hasSupersededForeign = true, len(s.foreign) > 0
@@ -192,13 +196,18 @@ func (s *Schedule) createBackup(ctx context.Context, in store, from int64) (made
 	if err := <-put; err != nil {
 		return made, err
 	}
-	if err := s.verifyReadable(ctx, in, part); err != nil {
+	stamp, err := readStamp(ctx, in, part)
+	if err == nil {
+		err = s.verifyReadable(ctx, in, part)
+	}
+	if err != nil {
 		return made, fmt.Errorf("reading the new backup back: %w", err)
 	}
 	if made.About, err = readDescription(ctx, in, part); err != nil {
 		return made, err
 	}
 	made.name = fmt.Sprintf("%s%s-%s%s", backupPrefix, made.Made.Format("20060102T150405Z"), s.Node.NodeID, backupSuffix)
+	s.verified[made.name] = stamp
 	return made, in.rename(ctx, part, made.name)
 }
 
