@@ -34,6 +34,8 @@ type Chain struct {
 
 	// PassedOver says that the folder or bucket has a newer file, which is damaged.
 	PassedOver error
+	// OtherHistory says that the folder or bucket has older files with changes that the chain lacks.
+	OtherHistory error
 	// BeforeKeyUse is told of each file whose key Read is about to compute. It can be nil.
 	BeforeKeyUse func(backup.About)
 }
@@ -134,10 +136,15 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	}
 
 	chain, err := readChain(ctx, in, names)
-	if err == nil && damaged != "" {
+	if err != nil {
+		return nil, err
+	}
+
+	chain.OtherHistory = checkOneHistory(chain, all)
+	if damaged != "" {
 		chain.PassedOver = fmt.Errorf("reading the newest file, %s: %w", damaged, backup.ErrFormat)
 	}
-	return chain, err
+	return chain, nil
 }
 
 // readChain puts backups in the order in which they were made. If one is missing, the chain begins after the gap.

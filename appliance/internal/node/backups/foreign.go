@@ -89,15 +89,50 @@ func (s *Schedule) mustSupersedeForeign(newest backup.About) bool {
 
 // describeForeign returns a sentence that names the foreign backups.
 func (s *Schedule) describeForeign() string {
+	return fmt.Sprintf("%s has backups with changes that this cluster lacks. Its disks were rolled back, "+
+		"or both old and restored nodes have run after a restore. The files: %s", s.To, joinNames(s.foreign))
+}
+
+// checkOneHistory names the backups that, by their descriptions alone, have log entries that a chain lacks. Without
+// a running cluster, it can't find every foreign backup.
+func checkOneHistory(c *Chain, all []storedBackup) error {
+	var others []storedBackup
+	newest := c.Newest()
+	for _, b := range all {
+		isLonger := b.To > newest.To || b.Tree == newest.Tree && b.Size > newest.Size
+		isComparable := b.Cluster == newest.Cluster && b.Epoch == newest.Epoch
+		if isComparable && (isLonger || slices.ContainsFunc(c.about, b.hasOtherRoot)) {
+			others = append(others, b)
+		}
+	}
+
+	if len(others) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the newest backup, %q, is used, but it lacks changes that older files have: %s. "+
+		"Unless they were made at the same time, the nodes' disks were rolled back, or a rival copy of the cluster "+
+		`wrote here. To use one of those files, name it. See "After a snapshot rollback" in backup.md`,
+		c.Paths[len(c.Paths)-1], joinNames(others))
+}
+
+// hasOtherRoot reports whether two backups name different roots for one position of a tree.
+func (b storedBackup) hasOtherRoot(a backup.About) bool {
+	differ := func(x, y []byte) bool { return x != nil && y != nil && !bytes.Equal(x, y) }
+	return a.Tree == b.Tree && (a.Size == b.Size && differ(a.Root, b.Root) ||
+		a.To == b.To && differ(a.ToRoot, b.ToRoot) ||
+		a.From == b.To && differ(a.FromRoot, b.ToRoot))
+}
+
+// joinNames lists the names of backups for a message, up to a limit.
+func joinNames(all []storedBackup) string {
 	const maxNames = 20
 
 	var names []string
-	for _, b := range s.foreign[:min(len(s.foreign), maxNames)] {
+	for _, b := range all[:min(len(all), maxNames)] {
 		names = append(names, fmt.Sprintf("%q", b.name))
 	}
-	if more := len(s.foreign) - len(names); more > 0 {
+	if more := len(all) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("%s has backups with changes that this cluster lacks. Its disks were rolled back, "+
-		"or both old and restored nodes have run after a restore. The files: %s", s.To, strings.Join(names, ", "))
+	return strings.Join(names, ", ")
 }

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"strings"
 	"testing"
 
 	"strongroom.internal/cluster/backup"
@@ -44,6 +45,32 @@ func TestBackupsOfAnotherHistoryAreForeign(t *testing.T) {
 		_, foreign := splitByHistory(all, 2, findRoot)
 		if got := len(foreign) > 0 && foreign[len(foreign)-1].name == c.name; got != c.isForeign {
 			t.Errorf("%s: foreign is %t", c.name, got)
+		}
+	}
+}
+
+func TestChainNamesOlderFilesOfAnotherHistory(t *testing.T) {
+	ours, theirs := []byte{1}, []byte{2}
+	newest := backup.About{Size: 600, Root: ours, From: 256, FromRoot: ours, To: 512, ToRoot: ours}
+	chain := &Chain{Paths: []string{"newest"}, about: []backup.About{newest}}
+
+	for name, c := range map[string]struct {
+		about   backup.About
+		isNamed bool
+	}{
+		"a twin":             {newest, false},
+		"a beginning":        {backup.About{Size: 300, Root: theirs, To: 256, ToRoot: ours}, false},
+		"made by 1.9":        {backup.About{Size: 520, Root: theirs, To: 512}, false},
+		"another epoch":      {backup.About{Epoch: 2, Size: 601}, false},
+		"a longer log":       {backup.About{Size: 601}, true},
+		"a later tree":       {backup.About{Tree: "2028", Size: 1, To: 700}, true},
+		"another root":       {backup.About{Size: 600, Root: theirs}, true},
+		"another last tile":  {backup.About{Size: 520, To: 512, ToRoot: theirs}, true},
+		"another first tile": {backup.About{Size: 300, To: 256, ToRoot: theirs}, true},
+	} {
+		err := checkOneHistory(chain, []storedBackup{{name, c.about}})
+		if got := err != nil && strings.Contains(err.Error(), name); got != c.isNamed {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -102,6 +102,9 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 	if files.PassedOver != nil {
 		s.Warn(fmt.Sprintf("%v. So an earlier backup is used", files.PassedOver))
 	}
+	if files.OtherHistory != nil {
+		s.Warn(files.OtherHistory.Error())
+	}
 	if err := files.CheckHasWholeLog(); err != nil {
 		s.Warn(err.Error())
 	}
