@@ -45,6 +45,9 @@ var (
 	ErrNoNode = errors.New("the data directory holds no node's data, or only a part of it")
 )
 
+// rewriteAdvice is the repair for a file that names the node, and has valid JSON with a wrong value.
+const rewriteAdvice = `Write it again: see "A file is damaged" in troubleshooting.md`
+
 // readIdentity returns nil when there is no file.
 func readIdentity(dir string) (*nodeIdentity, error) {
 	path := filepath.Join(dir, nodeFile)
@@ -60,7 +63,8 @@ func readIdentity(dir string) (*nodeIdentity, error) {
 		return nil, &durable.DamagedError{Path: path, Err: err, Fix: "Write it again: it only names the node"}
 	}
 	if id.Format != 1 {
-		return nil, fmt.Errorf("reading %s: format %d is not known", path, id.Format)
+		return nil, fmt.Errorf("reading %s: format %d is not known. Unless a newer release wrote the file, "+
+			"it is damaged. %s", path, id.Format, rewriteAdvice)
 	}
 	return &id, nil
 }
@@ -130,8 +134,9 @@ func readExistingIdentity(cfg *Config) (*nodeIdentity, error) {
 		return nil, fmt.Errorf("%s: %w", cfg.DataDir, ErrNoNode)
 	}
 	if id.NodeID != cfg.NodeID || id.TrustDomain != cfg.TrustDomain {
-		return nil, fmt.Errorf("%s: it belongs to node %q of %q, not to %q of %q", cfg.DataDir, id.NodeID, id.TrustDomain,
-			cfg.NodeID, cfg.TrustDomain)
+		return nil, fmt.Errorf("%s: it belongs to node %q of %q, not to %q of %q. If this is the right disk, "+
+			"this file or identity.json is damaged. %s",
+			filepath.Join(cfg.DataDir, nodeFile), id.NodeID, id.TrustDomain, cfg.NodeID, cfg.TrustDomain, rewriteAdvice)
 	}
 	for _, d := range []string{logDir, stateDir} {
 		if _, err := os.Stat(filepath.Join(cfg.DataDir, d)); err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"strongroom.internal/cluster/durable"
@@ -24,6 +25,11 @@ func newDamagedError(dir, name string, reason error) error {
 		fix = "Unless this disk was rolled back to a snapshot, delete the file, and start the node"
 	}
 	return &durable.DamagedError{Path: filepath.Join(dir, name), Err: reason, Fix: fix}
+}
+
+// newUnknownContentError names a file with valid JSON that this release can't read. A newer release may have written it.
+func newUnknownContentError(dir, name string, reason error) error {
+	return fmt.Errorf("unless a newer release wrote it, %w", newDamagedError(dir, name, reason))
 }
 
 // checkServingFiles finds damage that would otherwise show only when the running node needs the file.

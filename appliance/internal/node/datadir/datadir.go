@@ -38,7 +38,9 @@ func ReadRecord(dir, name string, record any) (found bool, err error) {
 	if err == nil {
 		decoder := json.NewDecoder(bytes.NewReader(raw))
 		decoder.DisallowUnknownFields()
-		err = decoder.Decode(record)
+		if err := decoder.Decode(record); err != nil {
+			return true, newUnknownContentError(dir, name, err)
+		}
 	}
 	if err != nil {
 		return true, fmt.Errorf("reading %s: %w", filepath.Join(dir, name), err)

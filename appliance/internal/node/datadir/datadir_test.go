@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -37,14 +38,15 @@ func TestIdentityIsKeptWhole(t *testing.T) {
 	for name, content := range map[string]string{
 		"a newer format":       `{"format":2,"node_id":"n1"}`,
 		"an unknown member":    `{"format":1,"node_id":"n1","surprise":1}`,
+		"a flipped byte":       `{"format":1,"members":{"n1":"AA!A"}}`,
 		"half of it":           `{"format":1,"node_`,
 		"nothing of it at all": "",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, IdentityFile), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if id, err := ReadIdentity(dir); err == nil || errors.Is(err, ErrNoIdentity) {
-			t.Errorf("%s was taken: %+v, %v", name, id, err)
+		if id, err := ReadIdentity(dir); err == nil || !strings.Contains(err.Error(), "Write it again") {
+			t.Errorf("%s isn't refused with its repair: %+v, %v", name, id, err)
 		}
 	}
 	// Without a certificate there is an identity that is damaged, not none: init and join must not take the directory.

@@ -48,7 +48,7 @@ func ReadIdentity(dir string) (*Identity, error) {
 	case !found:
 		return nil, ErrNoIdentity
 	case r.Format != 1:
-		return nil, fmt.Errorf("reading the node's %s: format %d is not known", IdentityFile, r.Format)
+		return nil, newUnknownContentError(dir, IdentityFile, fmt.Errorf("format %d is not known", r.Format))
 	}
 	if err := r.Level.Fits(); err != nil {
 		return nil, err
