@@ -86,7 +86,7 @@ func (n *Node) checkAddressesAreFree() error {
 func (n *Node) checkAddress(hasQuorum bool) error {
 	if !hasQuorum && n.hasUnrecordedMove() {
 		return errors.New("this node is cut off: it has moved, and reaches no majority: " +
-			`nodes that have all moved need cluster.peers. See "Move a node" in nodes.md`)
+			`nodes that have all moved need cluster.peers. See "Change the IP address of a node" in nodes.md`)
 	}
 	if !n.lacksAPIName.Load() {
 		return nil

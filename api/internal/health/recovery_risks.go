@@ -113,7 +113,7 @@ func checkApprovedSafe(f *recoveryFacts) []wire.Trouble {
 		fix = "Replace its recovery.json with the second safe's, or move that file away and hold a ceremony. " +
 			"Then repeat the drill."
 	case fault != machine.NoSafeFault:
-		problem, fix = safeFaultTexts[fault], `Repeat the drill with it, or see "If the safe is lost" in keys.md.`
+		problem, fix = safeFaultTexts[fault], `Repeat the drill with it, or see "The safe is lost" in incidents.md.`
 	case problem == "" && f.hasRetiredKey(s):
 		problem = retiredKeyText
 	}

@@ -111,7 +111,7 @@ func newRestoreCommand(t *term.Terminal) *cobra.Command {
 node, use this command.
 
 Do this only when most nodes are lost permanently. Switch all others off first. If they come back, they stop
-as soon as a restored node reaches them.
+only if a restored node reaches them within a day, and before their operators approve anything.
 
 With backups: run it on a new node with an initialised token. If the backup was made with --after, name the earlier
 ones too.

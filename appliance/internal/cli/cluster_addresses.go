@@ -37,7 +37,7 @@ func (s *clusterStatus) explainWrongAddresses(seen *wire.Cluster) {
 		case n.ID == seen.Node && n.unreachableReason != "" && !s.Quorum:
 			n.markMisplaced(wire.Trouble{
 				Text: "it runs, but doesn't answer at the address that the cluster has: " + n.unreachableReason,
-				Fix:  `If all nodes have new addresses, they need cluster.peers. See "Move a node" in nodes.md.`,
+				Fix:  `If all nodes have new addresses, they need cluster.peers. See "Change the IP address of a node" in nodes.md.`,
 			})
 		}
 	}

@@ -112,7 +112,7 @@ func newClusterRestoreCommand(o *connection) *cobra.Command {
 		Use:   "restore [CODE...] --safe FOLDER --backup FILE",
 		Short: "Restore a cluster from a backup, on new nodes that show pairing codes",
 		Long: `Do this only when most nodes are lost permanently. Switch all others off first. If they come back, they stop
-as soon as a restored node reaches them.
+only if a restored node reaches them within a day, and before their operators approve anything.
 
 Run it where the safe is. Give the pairing code of each new node, from strongroom setup --pair. Without codes, it reads them from
 stdin. It shows what is lost, has you sign, and prints the cluster code. Then it waits until enough other operators have

@@ -165,7 +165,7 @@ func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failure
 	for _, a := range s.access.applications {
 		if !a.CanWaive && time.Now().Before(list.EnrolUntil) && slices.Contains(list.EnrolApplications, a.Name) {
 			failures = append(failures, fmt.Errorf(`enrol_applications has %q, which can't waive the second factor. `+
-				`See "Where the waiver works" in gradual-start.md`, a.Name))
+				`See "Where the grace period applies" in gradual-start.md`, a.Name))
 		}
 		hasNetworkRules = hasNetworkRules || access.HasNetworkRules(list, a.Name)
 	}

@@ -75,7 +75,7 @@ func (s *installer) chooseModule(of string, taken config.Module) (config.Module,
 	for {
 		if len(offered) == 0 {
 			s.Say("found no token and no TPM for %s. Initialise a token with its vendor's tool first. To try Strongroom without "+
-				"hardware, run `strongroom setup --lab`, or see \"SoftHSM\" in hardware.md", of)
+				"hardware, run `strongroom setup --lab`, or see \"SoftHSM\" in hsm.md", of)
 		}
 		number := 0
 		_, err := s.askUntilValid("Module of "+of+": its number, or the path of another PKCS#11 library or TPM", "", func(answer string) error {

@@ -17,5 +17,5 @@ func CheckHasNoLeaks(owner, description string) error {
 
 	return fmt.Errorf("no cluster was created, because the module of %s lets keys out to whoever has its PIN: %q. "+
 		"`strongroom module check` on that machine says what to switch off. "+
-		`See "A module or a key that leaks" in hardware.md`, owner, strings.Join(leaks, ", "))
+		`See "A module or a key that leaks" in hsm.md`, owner, strings.Join(leaks, ", "))
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const exampleIntroduction = `# Texts for the language %[1]s. Save this file as %[1]s.toml in the folder that texts_dir names. languages.md explains it.
+const exampleIntroduction = `# Texts for the language %[1]s. Save this file as %[1]s.toml in the folder that texts_dir names. portal.md explains it.
 # Keep each {placeholder}, and the [square brackets] around what is bold or a link. A text has up to %d bytes, and is never HTML.
 `
 
