@@ -100,6 +100,8 @@ type NoticeData struct {
 	Last bool `json:"last,omitzero"`
 	// For credential.copied: the passkey is synced, and was accepted. Its devices count apart, so this is no sign of a theft.
 	Synced bool `json:"synced,omitzero"`
+	// For suspension.started: the credential was reported stolen. Only the first notice of each report has this.
+	TheftReport bool `json:"theft_report,omitzero"`
 	// Devices sign their decisions over it.
 	Nonce   []byte `json:"nonce,omitzero"`
 	Purpose string `json:"purpose,omitzero" enum:"device,browser,change,password_reset,legacy"`

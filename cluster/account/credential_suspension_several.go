@@ -55,7 +55,15 @@ func (q *Suspend) decideForSeveral(policy Policy, prev *State, cmd *Command) Dec
 		decision.contain(policy, cmd, prev, eventLostPhone, "")
 		if policy.Level >= LevelContainment {
 			next.noteStolenAccess()
+			decision.markTheftReport()
 		}
 	}
 	return decision
+}
+
+// markTheftReport marks one notice, so that the owner gets one email however many credentials the report names.
+func (d *Decision) markTheftReport() {
+	if i := slices.IndexFunc(d.Notices, func(n Notice) bool { return n.Kind == NoticeSuspended }); i >= 0 {
+		d.Notices[i].TheftReport = true
+	}
 }

@@ -58,7 +58,9 @@ type Notice struct {
 	// Synced is true if the passkey whose signature counter went backwards is a synced one, which has a counter on each
 	// device.
 	Synced bool `cbor:"63,keyasint,omitempty"`
-	// The next number is 64.
+	// TheftReport marks the first NoticeSuspended of a theft report, from LevelContainment on.
+	TheftReport bool `cbor:"64,keyasint,omitempty"`
+	// The next number is 65.
 }
 
 // MaxLanguage is the length of the longest language tag, in bytes.

@@ -148,6 +148,7 @@ func NoticeBody(n node.Notice) ([]byte, error) {
 		Devices: n.Devices, Phones: n.Phones, Masked: n.Masked, Reason: n.Reason.String(), Mode: t.mode, ReadyAt: node.Moment(n.Ready),
 		ExpiresAt: node.Moment(n.Expires), LinkToken: wire.NewSecret(secret), Service: serviceName(n.Service, n.Purpose, n.Device),
 		Unused: n.Unused, First: n.First, WithFirst: n.WithFirst, Last: n.Last, Synced: n.Synced,
+		TheftReport: n.TheftReport,
 	}
 	if n.Purpose != account.InvalidPurpose {
 		data.Purpose = hyphensToUnderscores(n.Purpose.String())

@@ -46,7 +46,11 @@ const maxProofAge = 5 * time.Minute
 
 // needsFreshProof says whether a change opens a way into the account, or can take the owner's away for good. Suspending
 // needs no code, because the phone may be gone. But a temporary pass only signs in, and can suspend nothing but itself.
+// Single sign-on changes nothing by itself. "Report lost" has its own rules: see chooseLossResponse.
 func (c accountChange) needsFreshProof() bool {
+	if c.isBorrowed {
+		return true
+	}
 	if c.By[passID] != 0 && (c.form.Get("do") != "suspend" || c.form.Get("id") != passID) {
 		return true
 	}
@@ -237,7 +241,7 @@ func (p *myAccount) lacksRequiredPasskey(r *http.Request, c accountChange) bool 
 // beginStepUp asks for a second factor, and then makes the change, so that nothing has to be typed again.
 func (p *myAccount) beginStepUp(w http.ResponseWriter, r *http.Request, c accountChange) {
 	carry := url.Values{numbersField: c.listTickedNumbers()}
-	for _, field := range []string{"do", "id", "name", "number", "channel", "passkey", "sign_in", "sure"} {
+	for _, field := range []string{"do", "id", "name", "number", "channel", "code", "passkey", "sign_in", "sure"} {
 		carry.Set(field, c.form.Get(field))
 	}
 

@@ -24,6 +24,8 @@ const (
 func (p *myAccount) chooseLossResponse(r *http.Request, c accountChange, lost *wire.Credential) lossResponse {
 	isKeysOnly := c.account.Protection.KeysOnly
 	switch {
+	case lost.Kind == wire.KindAuthenticator: // the cluster has no state "lost" for it
+		return suspendLost
 	case c.steppedUp || !isKeysOnly && p.hasRecentProof(r, c, maxProofAge):
 		return markLost
 	case isKeysOnly || lost.State != wire.StateActive:
@@ -32,10 +34,10 @@ func (p *myAccount) chooseLossResponse(r *http.Request, c accountChange, lost *w
 	return suspendLost
 }
 
-// handleLossReport answers "Report lost" for a trusted device or a passkey.
+// handleLossReport answers "Report lost" for a trusted device, a passkey or an authenticator app.
 func (p *myAccount) handleLossReport(w http.ResponseWriter, r *http.Request, c accountChange) {
 	lost := findCredential(c.account, c.form.Get("id"))
-	if lost == nil || lost.Device == nil && lost.Passkey == nil {
+	if lost == nil || lost.Device == nil && lost.Passkey == nil && lost.Kind != wire.KindAuthenticator {
 		p.redirectHome(w, r, errorFlash("account.refused.gone"))
 		return
 	}
@@ -113,7 +115,11 @@ func (p *myAccount) suspendLostDevice(w http.ResponseWriter, r *http.Request, c 
 		return
 	}
 
-	said := p.finishLossReport(w, r, c, infoFlash("account.done.lost-suspended"))
+	done := "account.done.lost-suspended"
+	if findCredential(c.account, ids[0]).Kind == wire.KindAuthenticator {
+		done = "account.done.lost-app"
+	}
+	said := p.finishLossReport(w, r, c, infoFlash(done))
 	if p.logout.endSessions(w, r) {
 		p.redirectHome(w, r, said)
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
@@ -18,6 +19,7 @@ type accountPage struct {
 	Credentials []naming.Credential
 	Sessions    []sessionRow
 	Warning     *wire.Warning
+	NewFactors  []naming.Credential // to review after a warning
 
 	OpenApplications string // those without back-channel logout
 
@@ -111,11 +113,27 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 		ProtectionStage:   p.protection.findProtectionStage(r, a, policy.Offers),
 		CanUndoProtection: policy.Offers.UndoProtection,
 	}
+	if len(a.Warnings) > 0 { // cleared ones too, because a password change removes no factor
+		page.NewFactors = listNewFactors(page.Credentials, time.Now())
+	}
 	if refused := p.phoneNumbers.takeRefusedNumber(w, r); offers.Phones {
 		page.RefusedNumber, page.AsksForNumber = refused, refused != "" || r.URL.Query().Get("add") == "phone"
 	}
 
 	p.renderPage(w, r, view{Page: "account", Title: "account.title", Said: p.takeFlash(w, r), Data: page})
+}
+
+// newFactorPeriod is how long a factor counts as new. Warnings are shown for as long.
+const newFactorPeriod = 7 * 24 * time.Hour
+
+// listNewFactors returns the working second factors that were added recently, perhaps by an intruder.
+func listNewFactors(all []naming.Credential, now time.Time) (recent []naming.Credential) {
+	for _, k := range all {
+		if isFactor(k.Credential) && k.State == wire.StateActive && now.Sub(k.AddedAt) < newFactorPeriod {
+			recent = append(recent, k)
+		}
+	}
+	return recent
 }
 
 // listCodeServices names the services that need a code, because none of their gateways takes an app password.
@@ -192,6 +210,7 @@ func (p *myAccount) describeQuestion(r *http.Request, c accountChange, question 
 	if k, l := findCredential(c.account, id), p.languageOf(r); k != nil {
 		named := naming.FindCredential(naming.ListCredentials(c.account, c.Name, l), id)
 		data["Name"], data["Added"] = named.Label(), l.FormatValue(k.AddedAt)
+		data["MayPromptIt"] = c.isBorrowed && k.Device != nil && k.State == wire.StateActive && data["Do"] != "lost"
 	}
 	data["HasBackupCodes"] = slices.ContainsFunc(c.account.Credentials, hasBackupCodes) && !c.account.Protection.KeysOnly
 	isAnother := func(k wire.Credential) bool { return k.ID != id && isFactor(k) && k.State == wire.StateActive }

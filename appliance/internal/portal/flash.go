@@ -111,6 +111,21 @@ func explainPasswordRejection(rejection directory.PasswordRejection) flash {
 	return errorFlash("password.rejected." + string(rejection))
 }
 
+// maxParagraphBytes is the length above which a message is set in paragraphs.
+const maxParagraphBytes = 200
+
+// sayInParagraphs translates a message. A long one gets a paragraph for each of its texts.
+func sayInParagraphs(l texts.Language, sentences []texts.Message) (paragraphs []string) {
+	if whole := l.Say(sentences...); len(whole) <= maxParagraphBytes {
+		return []string{whole}
+	}
+
+	for _, sentence := range sentences {
+		paragraphs = append(paragraphs, strings.Split(l.Say(sentence), "\n")...) // storeFlash joins them with that
+	}
+	return paragraphs
+}
+
 // storedFlash is a flash in its cookie, in the reader's language.
 type storedFlash struct {
 	Text string
@@ -126,7 +141,7 @@ func (p *site) redirectHome(w http.ResponseWriter, r *http.Request, said flash) 
 // storeFlash leaves a message for the next page that calls takeFlash.
 func (p *site) storeFlash(w http.ResponseWriter, r *http.Request, said flash) {
 	if len(said.Sentences) > 0 {
-		stored := storedFlash{p.languageOf(r).Say(said.Sentences...), said.Bad}
+		stored := storedFlash{strings.Join(sayInParagraphs(p.languageOf(r), said.Sentences), "\n"), said.Bad}
 		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), stored), 0)
 	}
 }

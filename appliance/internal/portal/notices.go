@@ -164,6 +164,8 @@ const enrolmentMail = "mail.enrolled"
 // findMailOfNotice returns the id of a notice's texts; empty if it isn't mailed, as for the browsers that sign-ins trust.
 func findMailOfNotice(n wire.Notice) string {
 	switch prefix := mailsByKind[n.Type]; {
+	case n.Data.TheftReport:
+		return "mail.theft"
 	case n.Data.Kind == wire.KindBrowser:
 		return ""
 	case n.Type == wire.NoticeSignInDenied && n.Data.Reason != "": // a mistake, or sign_in.not_me follows
@@ -198,9 +200,9 @@ func (c Config) composeNoticeMail(n wire.Notice, a *wire.Account, to letters.Add
 		paragraphs = append(paragraphs, l.Text("mail.advice.enrolled"))
 		paragraphs = append(paragraphs, letters.DescribeAfterEnrolment(l, to.Outlook)...)
 	case n.Type == wire.NoticeSignInDenied, n.Type == wire.NoticeSignInWrongCodes:
-		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.denied"))
+		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.denied"), l.Text("history.warning.afterwards"))
 	case n.Type == wire.NoticeSignInNotMe:
-		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.not-me"))
+		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.not-me"), l.Text("history.warning.afterwards"))
 	case n.Type == wire.NoticePasswordReset || n.Type == wire.NoticePasswordChanged: // the owner no longer knows the password
 		paragraphs = append(paragraphs, l.Text("mail.advice.ask"))
 	case n.Data.LinkToken.IsZero():

@@ -58,14 +58,15 @@ var pages = sync.OnceValue(func() map[string]*template.Template {
 // languageFuncs give a template its texts. They return strings, which it escapes like any other.
 func languageFuncs(l texts.Language) template.FuncMap {
 	return template.FuncMap{
-		"t":      l.Text,
-		"split":  l.Split,
-		"group":  l.Group,
-		"say":    func(sentences []texts.Message) string { return l.Say(sentences...) },
-		"date":   func(t time.Time) string { return l.FormatValue(texts.Day(t)) },
-		"moment": func(t time.Time) string { return l.FormatValue(t) },
-		"lang":   func() string { return l.Tag },
-		"dir":    l.Direction,
+		"t":          l.Text,
+		"split":      l.Split,
+		"group":      l.Group,
+		"say":        func(sentences []texts.Message) string { return l.Say(sentences...) },
+		"paragraphs": func(sentences []texts.Message) []string { return sayInParagraphs(l, sentences) },
+		"date":       func(t time.Time) string { return l.FormatValue(texts.Day(t)) },
+		"moment":     func(t time.Time) string { return l.FormatValue(t) },
+		"lang":       func() string { return l.Tag },
+		"dir":        l.Direction,
 	}
 }
 

@@ -71,8 +71,9 @@ func (p *passwordChange) handleNewPassword(w http.ResponseWriter, r *http.Reques
 		changed = changed.followedBy("new-password.app-passwords")
 	}
 	if a.PasswordWatch != nil && a.PasswordWatch.AtRisk {
-		changed = changed.followedBy("new-password.after-warning").withOpenApplications(a)
+		changed = changed.followedBy("new-password.after-warning")
 	}
+	changed = changed.followedBy("new-password.advice").withOpenApplications(a)
 	if p.logout.endSessions(w, r) {
 		p.redirectHome(w, r, changed)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/naming"
+	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/cluster/audit"
 )
 
@@ -20,7 +21,7 @@ type historyPage struct {
 type historyRow struct {
 	wire.PastSignIn
 	IsRefused      bool
-	CredentialName string // empty if it is unknown, or the credential has been removed
+	CredentialName string // empty if it is unknown
 }
 
 // showHistory lists the same sign-ins that the help desk sees.
@@ -32,15 +33,37 @@ func (p *myAccount) showHistory(w http.ResponseWriter, r *http.Request, s sessio
 	}
 
 	page := historyPage{Warning: findOpenWarning(a), Gaps: listHistoryGaps(history)}
-	credentials := naming.ListCredentials(a, s.Name, p.languageOf(r))
+	l := p.languageOf(r)
+	credentials := naming.ListCredentials(a, s.Name, l)
 	for _, signIn := range history.SignIns {
 		signIn.Application = cmp.Or(signIn.Application, signIn.Client)
+		if texts.IsTranslation("account.title", signIn.Application) { // it was logged in the language of that sign-in
+			signIn.Application = l.Text("account.title")
+		}
 		page.Rows = append(page.Rows, historyRow{
 			PastSignIn: signIn, IsRefused: signIn.Result == string(audit.SignInRefused),
-			CredentialName: naming.FindCredential(credentials, signIn.Credential).Label(),
+			CredentialName: nameCredentialOfSignIn(signIn, credentials, l),
 		})
 	}
 	p.renderPage(w, r, view{Page: "history", Title: "history.title", Data: page})
+}
+
+// kindsOfFactors maps wire.PastSignIn.Factor to the kind of credential that gives such a proof.
+var kindsOfFactors = map[string]string{
+	"code": wire.KindAuthenticator, "push": wire.KindDevice, "device": wire.KindDevice,
+	"sms": wire.KindPhone, "tel": wire.KindPhone, "passkey": wire.KindPasskey,
+	"app_password": wire.KindAppPassword, "browser": wire.KindBrowser,
+}
+
+// nameCredentialOfSignIn returns the credential's label, or its kind if it has been removed.
+func nameCredentialOfSignIn(signIn wire.PastSignIn, credentials []naming.Credential, l texts.Language) string {
+	if k := naming.FindCredential(credentials, signIn.Credential); k.ID != "" {
+		return k.Label()
+	}
+	if kind := kindsOfFactors[signIn.Factor]; kind != "" && signIn.Credential != "" {
+		return l.Text("history.removed", "name", l.Text("account.kind."+kind))
+	}
+	return ""
 }
 
 func listHistoryGaps(history *wire.History) (ids []string) {

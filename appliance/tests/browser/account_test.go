@@ -109,6 +109,8 @@ func (w *accountWalk) checkHeight() {
 	const twoScreens = 2 * 550 // what a browser's bars leave of a phone with 667 pixels
 
 	w.Open(w.site.PortalURL)
+	w.seeScreen("new-factors", "Are they all yours?")
+	w.UseElement("#new-factors", "String(e.hidden = true)") // the limit is for a week without a warning
 	w.seeScreen("one-phone", "My account")
 	height, err := strconv.Atoi(w.UseElement("html", "String(e.scrollHeight)"))
 	rig.Check(w.T, err)

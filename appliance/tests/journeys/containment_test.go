@@ -2,6 +2,7 @@ package journeys
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"strongroom.internal/api/wire"
@@ -23,6 +24,8 @@ func TestContainment(t *testing.T) {
 	checkLossReportWithProof(s)
 	checkEachConnectorReportsADisabledUser(s)
 	checkSynchronisationReportsANewPassword(s)
+	checkSynchronisationFollowsUpAWarning(s)
+	checkSingleSignOnOnlyReportsALoss(s)
 	checkTurningRecoveriesOffCancelsThem(s)
 	checkSingleSignOnOpensMyAccount(s)
 }
@@ -180,6 +183,41 @@ func checkSynchronisationReportsANewPassword(s *site.Site) {
 	}
 }
 
+func checkSynchronisationFollowsUpAWarning(s *site.Site) {
+	const review = "Are they all yours?"
+	e, synchroniser := hireEmployee(s, "wanda"), s.NewSynchroniser(s.LDAPTable())
+	synchroniser.Cluster = s.Node.NewConnectorClient("tenant/" + site.Tenant + "/enroller/sync-warned")
+	if e.session.Get("/").Shows(review) {
+		s.T.Error("new factors are questioned without a warning")
+	}
+
+	site.GuessCodes(func(code string) { s.NewBrowser().EnterPassword("wanda").EnterCode(code) })
+	synchroniser.RunOnce()
+	e.session.Get("/").RequireText("After the change, open")
+
+	s.ChangeDirectoryPassword("wanda", site.ChosenPassword)
+	synchroniser.RunOnce()
+	if a := s.ReadAccount("wanda"); len(a.Sessions) > 0 || !a.Warnings[0].Cleared {
+		s.T.Errorf("after the run, the sessions are %+v, and the warnings %+v", a.Sessions, a.Warnings)
+	}
+
+	s.NewBrowser().Get("/").Submit("/", site.Fields{"user": "wanda", "password": site.ChosenPassword}).
+		EnterCode(e.takeBackupCode()).RequireText(review)
+}
+
+func checkSingleSignOnOnlyReportsALoss(s *site.Site) {
+	u := s.HireSSOUser("boris")
+	app := s.FindNewestCredential("boris", wire.KindAuthenticator)
+	phone := s.AddDevice("boris", s.StepUp("boris", u.App.NextCode()))
+
+	u.Clone().ChangeAccount(site.Fields{"do": "rename", "id": app, "name": "Mine"}).RequireName("step").CancelSignIn()
+	u.Clone().Get("/").Submit("/change", site.Fields{"do": "suspend", "id": phone.ID}).
+		RequireText("may send a prompt to this device").Submit("/change", site.Fields{"sure": "yes"}).
+		RequireName("step").EnterCode(u.App.NextCode()).RequireText("It is suspended")
+
+	u.ChangeAccount(site.Fields{"do": "lost", "id": app}).RequireText("Its codes no longer work")
+}
+
 func checkTurningRecoveriesOffCancelsThem(s *site.Site) {
 	s.EnrolApp(s.InviteWithID("ann"))
 	s.NewBrowser().StartRecovery("ann", rig.Password).ReadRecoveryLink()
@@ -225,5 +263,28 @@ func TestSessionOnAClientsWordEndsWithANewPassword(t *testing.T) {
 
 	if s.ChangeDirectoryPassword("ann", site.ChosenPassword); b.IsSignedIn() {
 		t.Error("the session outlives the password")
+	}
+}
+
+func TestLostAuthenticatorIsSuspendedAndItsOwnerEmailed(t *testing.T) {
+	t.Parallel()
+	s, smtp := startMailingSite(t, site.Config{})
+	app, codes := s.EnrolApp(s.InviteWithID("ann"))
+	id := s.FindNewestCredential("ann", wire.KindAuthenticator)
+
+	s.SignInWithCode("ann", app.NextCode()).ChangeAccount(site.Fields{"do": "lost", "id": id}).RequireName("password")
+	smtp.Got(1, "ann@mail.example", "lost or stolen")
+	s.NewBrowser().EnterPassword("ann").EnterCode(app.NextCode()).RequireName("step")
+
+	b := s.SignInWithCode("ann", codes[0])
+	b.ChangeAccount(site.Fields{"do": "remove", "id": id}).RequireText("It is removed")
+	b.Get("/sign-ins").RequireText("Code generator (removed)")
+
+	b.Get("/").Submit("/sign-out", nil)
+	german := s.NewBrowser()
+	german.AcceptLanguage, german.Language = "de", "de"
+	german.EnterPassword("ann").EnterCode(codes[1]).RequireName("account")
+	if history := s.SignInWithCode("ann", codes[2]).Get("/sign-ins"); strings.Contains(history.Text(), "Mein Konto") {
+		t.Errorf("German is left on %v", history)
 	}
 }

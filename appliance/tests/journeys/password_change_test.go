@@ -33,7 +33,8 @@ func TestPasswordChangeEndsWhatTheOldPasswordOpened(t *testing.T) {
 	form = replacePassword(form, rig.Password, "short").Reload().RequireText("short")
 
 	replacePassword(form, rig.Password, site.ChosenPassword).
-		RequireText("Your password is changed").RequireText("Your app passwords have ended")
+		RequireText("Your password is changed").RequireText("Your app passwords have ended").
+		RequireText("If somebody else may have used your account")
 	if !takesPassword(s, "cara", site.ChosenPassword) {
 		t.Error("the new password is refused")
 	}

@@ -41,6 +41,8 @@ type Step struct {
 
 // Plan is what a run has to do, and what it can't do.
 type Plan struct {
+	warned []wire.AccountRow // see listWarnedAccounts
+
 	Steps   []Step
 	Letters []Letter
 	Links   []Link // for the officers

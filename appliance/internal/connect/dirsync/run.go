@@ -68,7 +68,10 @@ func (s *Synchroniser) ReadPlan(ctx context.Context) (*Plan, error) {
 		// Not %w: its causes aren't those of a node.
 		return nil, fmt.Errorf("reading the directory failed, so nothing is changed: %v", err)
 	}
-	return NewPlan(people, accounts, s.Rules, s.Now()), nil
+
+	plan := NewPlan(people, accounts, s.Rules, s.Now())
+	plan.warned = listWarnedAccounts(accounts)
+	return plan, nil
 }
 
 // Probe reads the group and signs in to the mail server, and lists what fails. It doesn't ask the cluster.
@@ -118,6 +121,10 @@ func (s *Synchroniser) Run(ctx context.Context, o Options) (*Report, error) {
 	if err := s.takeSteps(ctx, report); err != nil {
 		return report, err
 	}
+	for _, a := range plan.warned {
+		s.reportPasswordChange(ctx, a.Account, a.Person.ID)
+	}
+
 	var failures []error
 	if report.Refused > 0 {
 		failures = append(failures, fmt.Errorf("the cluster has refused changes to %d accounts, which the log names", report.Refused))
@@ -174,7 +181,7 @@ func (s *Synchroniser) takeSteps(ctx context.Context, report *Report) error {
 func (s *Synchroniser) takeStep(ctx context.Context, step Step) (done []Change, err error) {
 	for _, change := range step.Changes {
 		if change == Resume {
-			s.reportPasswordChange(ctx, step)
+			s.reportPasswordChange(ctx, step.Account, step.Owner.ID)
 		}
 
 		if change == Create || change == Update {
@@ -198,18 +205,28 @@ func (s *Synchroniser) takeStep(ctx context.Context, step Step) (done []Change, 
 	return done, nil
 }
 
-// reportPasswordChange tells the cluster if a returning user has got a new password meanwhile. Otherwise, their old app
-// passwords would work again at connectors without a directory. A failure leaves the report to their next sign-in.
-func (s *Synchroniser) reportPasswordChange(ctx context.Context, step Step) {
-	a, err := s.Cluster.GetAccount(ctx, step.Account)
+// listWarnedAccounts returns the linked accounts with a recent warning that no known password change has followed.
+func listWarnedAccounts(accounts []wire.AccountRow) (warned []wire.AccountRow) {
+	for _, a := range accounts {
+		if a.Person != nil && a.Warning != nil && !a.Warning.Cleared {
+			warned = append(warned, a)
+		}
+	}
+	return warned
+}
+
+// reportPasswordChange tells the cluster if a warned or returning user has a new password. Otherwise, an intruder
+// would keep app passwords and sessions in applications. After a failure, the user's next sign-in makes the report.
+func (s *Synchroniser) reportPasswordChange(ctx context.Context, account, personID string) {
+	a, err := s.Cluster.GetAccount(ctx, account)
 	if err == nil && a.PasswordWatch != nil {
 		var person directory.Person
-		if person, err = s.Directory.Recheck(ctx, step.Owner.ID, directory.WithoutGroups); err == nil {
+		if person, err = s.Directory.Recheck(ctx, personID, directory.WithoutGroups); err == nil {
 			_, err = person.ReportChanges(ctx, s.Cluster, a)
 		}
 	}
-	if err != nil {
-		s.Log.Warn("checking a returning user for a new password", "login", step.Owner.Login, "error", err)
+	if err != nil && !directory.RefusalOf(err).MeansLeaver() {
+		s.Log.Warn("checking a user for a new password", "account", account, "error", err)
 	}
 }
 

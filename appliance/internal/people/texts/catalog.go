@@ -56,6 +56,16 @@ var builtInCatalog = sync.OnceValue(func() *Catalog {
 	return newCatalog(builtIn(), english, slices.Sorted(maps.Keys(builtIn())))
 })
 
+// IsTranslation reports whether words are the text with this id in any built-in language.
+func IsTranslation(id, words string) bool {
+	for _, file := range builtIn() {
+		if file[id] == words {
+			return true
+		}
+	}
+	return false
+}
+
 // English has the built-in English texts, without a company's changes.
 func English() Language { return builtInCatalog().languages[0] }
 
