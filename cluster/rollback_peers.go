@@ -55,7 +55,14 @@ func (r *Raft) readHistoryMark() (historyMark, error) {
 		return historyMark{}, err
 	}
 	head := meta.ledger.head()
-	return historyMark{Applied: meta.applied.index, Tree: head.Tree, Size: head.Size, Root: head.Root}, nil
+	mark := historyMark{Applied: meta.applied.index, Tree: head.Tree, Size: head.Size, Root: head.Root}
+
+	// A root that contradicts this node's own entries is damage here, not a rollback elsewhere. The next checkpoint
+	// stops this node for it.
+	if r.findMark(mark, mark.Applied) == markContradicted {
+		mark.Size, mark.Root = 0, tlog.Hash{}
+	}
+	return mark, nil
 }
 
 // findMark looks for another node's mark in the log of this node, which has applied a Raft entry.
