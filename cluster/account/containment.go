@@ -106,9 +106,9 @@ var containmentTable = [...]containment{
 	},
 }
 
-// contain ends what containmentTable lists for an event. spared is the sign-in with which the owner acts, if any: its
-// sessions go on. d.Next must be set.
-func (d *Decision) contain(policy Policy, cmd *Command, prev *State, event securityEvent, spared string) {
+// revokeAccess ends what containmentTable lists for an event. spared is the sign-in with which the owner acts, if any:
+// its sessions go on. d.Next must be set.
+func (d *Decision) revokeAccess(policy Policy, cmd *Command, prev *State, event securityEvent, spared string) {
 	row, next := &containmentTable[event], d.Next
 
 	if row.sessions.endsUnder(policy) {

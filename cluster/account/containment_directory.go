@@ -52,12 +52,12 @@ func (q *ReportDirectory) decide(policy Policy, prev *State, cmd *Command) Decis
 	var news []string
 	if q.Disabled {
 		news, next.Risk.SeenDisabled = append(news, "user disabled"), next.Time
-		decision.contain(policy, cmd, prev, eventDisabledUser, "")
+		decision.revokeAccess(policy, cmd, prev, eventDisabledUser, "")
 	}
 	if q.isNewPassword(prev, next.Time) {
 		news = append(news, "password changed")
 		event := next.settlePasswordChange(policy, q.PasswordChanged, eventDirectoryPasswordChange)
-		decision.contain(policy, cmd, prev, event, "")
+		decision.revokeAccess(policy, cmd, prev, event, "")
 	}
 
 	decision.Entry.Detail = strings.Join(news, ", ")

@@ -58,7 +58,7 @@ func (q *Lose) decide(policy Policy, prev *State, cmd *Command) Decision {
 	decision := q.removeDevice(policy, prev, cmd)
 	isNewLoss := !q.Erased && decision.Result.Outcome == Done && prev.lostDeviceIndex(q.Device) < 0
 	if isNewLoss && policy.Level >= LevelContainment {
-		decision.contain(policy, cmd, prev, eventLostPhone, q.SignIn)
+		decision.revokeAccess(policy, cmd, prev, eventLostPhone, q.SignIn)
 	}
 	return decision
 }

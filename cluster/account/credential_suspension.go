@@ -139,9 +139,9 @@ func (q *Suspend) endPendingAccess(policy Policy, prev *State, cmd *Command, dec
 		next.revokeChannelCodes(PhoneChannel(q.Credential))
 		next.revokeChannelCodes(DeviceChannel(q.Credential))
 	case q.Directory:
-		decision.contain(policy, cmd, prev, eventDisabledUser, "")
+		decision.revokeAccess(policy, cmd, prev, eventDisabledUser, "")
 	case q.Credential == "":
-		decision.contain(policy, cmd, prev, eventSuspension, "")
+		decision.revokeAccess(policy, cmd, prev, eventSuspension, "")
 	}
 }
 

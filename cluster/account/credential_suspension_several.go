@@ -52,7 +52,7 @@ func (q *Suspend) decideForSeveral(policy Policy, prev *State, cmd *Command) Dec
 
 	if q.Stolen {
 		next.Management.Theft = cmp.Or(next.Management.Theft, next.Time)
-		decision.contain(policy, cmd, prev, eventLostPhone, "")
+		decision.revokeAccess(policy, cmd, prev, eventLostPhone, "")
 		if policy.Level >= LevelContainment {
 			next.noteStolenAccess()
 			decision.markTheftReport()

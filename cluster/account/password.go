@@ -95,7 +95,7 @@ func (q *ChangePassword) decide(policy Policy, prev *State, cmd *Command) Decisi
 	if q.Security {
 		event = eventPasswordChangeAtRisk
 	}
-	decision.contain(policy, cmd, prev, event, q.SignIn)
+	decision.revokeAccess(policy, cmd, prev, event, q.SignIn)
 	if waitStarted {
 		decision.notifyOfRemovalWait(cmd, prev)
 	}

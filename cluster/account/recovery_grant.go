@@ -203,7 +203,7 @@ func (q *RedeemGrant) decide(policy Policy, prev *State, cmd *Command) Decision 
 		}
 		decision.addNotices(cmd, cancelled...)
 		event := next.settlePasswordChange(policy, next.Time, eventPortalPasswordChange)
-		decision.contain(policy, cmd, prev, event, prev.findSignInOfGrant(grant))
+		decision.revokeAccess(policy, cmd, prev, event, prev.findSignInOfGrant(grant))
 		decision.addNotices(cmd, Notice{
 			Kind: NoticePasswordReset, Credential: grant.By, Devices: prev.devicesToNotify(&SignIn{}),
 		})

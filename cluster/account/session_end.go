@@ -61,7 +61,7 @@ func (q *EndSession) decide(policy Policy, prev *State, cmd *Command) Decision {
 	sessions := decision.editSessions(prev)
 	sessions.List = slices.DeleteFunc(sessions.List, isEnded)
 	if q.Session == audit.AllSessions {
-		decision.contain(policy, cmd, prev, eventSignOutEverywhere, "")
+		decision.revokeAccess(policy, cmd, prev, eventSignOutEverywhere, "")
 	}
 	return decision
 }

@@ -48,7 +48,10 @@ func (r *rotationFacts) read(s machine.State, now account.Time) error {
 // checkRotationFinished names the next step of a rotation.
 func checkRotationFinished(f *facts) []wire.Trouble {
 	r := &f.rotation
-	t := wire.Trouble{Text: "the CA's old root is still trusted, and anyone with its key can impersonate a node", Fix: "Run `strongroom ceremony`."}
+	t := wire.Trouble{
+		Text: "the CA's old root is still trusted, and anyone with its key can impersonate a node",
+		Fix:  "Run `strongroom ceremony`.",
+	}
 	switch {
 	case r.next != 0 && r.isInterrupted:
 		t.Text, t.Fix = "a restore has interrupted the rotation of all keys, and the old ones are in use", "Run `strongroom key rotate --all`."

@@ -55,7 +55,7 @@ func (a *API) readHistory(ctx context.Context, c *call, state *account.State) (*
 
 	search := historySearch{node: a.node, call: c, from: node.Moment(a.node.Time() - account.HistoryPeriod)}
 	denials := search.findAll(ctx, index.Query{Operation: "deny-sign-in", Outcome: account.Done.String()}, 0)
-	latest := search.find(ctx, node.LogQuery{}, search.hasEnoughUnfiltered)
+	latest := search.findEntries(ctx, node.LogQuery{}, search.hasEnoughUnfiltered)
 	earlier := search.findEarlierAdmissions(ctx, latest)
 
 	view, errView := a.newHistoryView(c, state)
@@ -107,9 +107,9 @@ type historySearch struct {
 	err     error        // the first one
 }
 
-// find returns the entries that match, until it has enough or about maxHistoryEntries. After an error, it returns those
-// that it has found so far.
-func (s *historySearch) find(
+// findEntries returns the entries that match, until it has enough or about maxHistoryEntries. After an error, it
+// returns those that it has found so far.
+func (s *historySearch) findEntries(
 	ctx context.Context, query node.LogQuery, isEnough func([]*audit.Entry) bool,
 ) (entries []*audit.Entry) {
 	query.Tenant, query.Name, query.Limit = s.call.Tenant, s.call.Account, 200
@@ -132,7 +132,7 @@ func (s *historySearch) find(
 // findAll returns the matching entries of the seven days. Unless end is 0, their indexes are below it.
 func (s *historySearch) findAll(ctx context.Context, query index.Query, end int64) []*audit.Entry {
 	query.From = s.from
-	entries := s.find(ctx, node.LogQuery{Query: query, End: end}, func([]*audit.Entry) bool { return false })
+	entries := s.findEntries(ctx, node.LogQuery{Query: query, End: end}, func([]*audit.Entry) bool { return false })
 	s.history.Truncated = s.history.Truncated || len(entries) >= maxHistoryEntries
 	return entries
 }

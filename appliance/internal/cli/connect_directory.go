@@ -28,7 +28,8 @@ exits with code 4. Then review them with --dry-run, and confirm their number wit
 		return synchroniseOnce(ctx, t, s, options)
 	})
 	run.Flags().BoolVar(&dryRun, "dry-run", false, "Print what would be done, and change nothing")
-	run.Flags().IntVar(&options.AllowDepartures, "allow-departures", 0, "Continue if at most this many users have left, even if that counts as a mass departure")
+	run.Flags().IntVar(&options.AllowDepartures, "allow-departures", 0,
+		"Continue if at most this many users have left, even if that counts as a mass departure")
 	c := newConnectorCommand(t, connect.Directory)
 	c.AddCommand(run, withSynchroniser(t, &cobra.Command{
 		Use: "list", Short: "List the accounts that officers have to link to users, as CSV",

@@ -89,7 +89,8 @@ func newAccountImportCommand(o *connection) *cobra.Command {
 	f.BoolVar(&i.SkipStock, "skip-stock", false, "Skip the tokens that --accounts assigns to nobody")
 	f.StringVar(&invitations, "invitations", "", "File with the links of the accounts' invitations, or with the token of one")
 	f.BoolVar(&i.AskCodes, "codes", false, "With --serial: read two consecutive codes from an HOTP token, and begin after them")
-	f.BoolVar(&i.SameSerial, "same-serial", false, "Assign a token even if another account has a different token with its serial number")
+	f.BoolVar(&i.SameSerial, "same-serial", false,
+		"Assign a token even if another account has a different token with its serial number")
 	f.BoolVar(&i.Create, "create-accounts", false, "Create accounts that don't exist")
 	f.BoolVar(&i.Beside, "beside-existing", false, "Add tokens to accounts that have one with the same parameters")
 	f.BoolVar(&i.SkipBad, "skip-bad", false, "Import the good rows even if there are bad ones")

@@ -83,7 +83,8 @@ reported the new root. strongroom cluster status names those.`,
 		}),
 	}
 	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0, "Discard at most this `number` of damaged seeds; their codes never work again")
-	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false, "Retire the old CA even if some clients haven't reported the new root")
+	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false,
+		"Retire the old CA even if some clients haven't reported the new root")
 	return o.addConnectionFlags(newCommandGroup("key", "List, rotate, retire and copy the cluster's keys", "",
 		newKeyListCommand(o), rotate, newKeyCopyCommand(o), retire))
 }

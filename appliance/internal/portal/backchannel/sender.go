@@ -84,10 +84,10 @@ func (s *Sender) Start(ctx context.Context) (stop func()) {
 func (s *Sender) pollCluster(ctx context.Context, workers map[string]chan []wire.Logout) {
 	warnings := warner{log: s.log}
 
-	for wait(ctx, pollInterval) {
+	for pauseUnlessDone(ctx, pollInterval) {
 		list, err := s.cluster.ListLogouts(ctx)
 		if err != nil {
-			warnings.warn(ctx, "no application gets logouts until the cluster answers and all its nodes are upgraded", err)
+			warnings.warnSparingly(ctx, "no application gets logouts until the cluster answers and all its nodes are upgraded", err)
 			continue
 		}
 
@@ -118,7 +118,7 @@ func (s *Sender) serveApplication(ctx context.Context, application *oidc.Client,
 		case batch := <-batches:
 			for _, logout := range batch {
 				if err := s.deliverLogout(ctx, logout, warnings); err != nil {
-					warnings.warn(ctx, "a logout has to wait", err)
+					warnings.warnSparingly(ctx, "a logout has to wait", err)
 					break
 				}
 			}
@@ -138,7 +138,7 @@ func (s *Sender) deliverLogout(ctx context.Context, logout wire.Logout, warnings
 		result, err := s.postToken(ctx, application, token)
 		s.requests.WithLabelValues(application.ID, string(result)).Inc()
 		if err != nil {
-			warnings.warn(ctx, `an application doesn't take a logout. See "Back-channel logout" in sso.md`, err)
+			warnings.warnSparingly(ctx, `an application doesn't take a logout. See "Back-channel logout" in sso.md`, err)
 		} else {
 			s.log.Info("logout delivered", "client", logout.Client, "sid", logout.SID)
 		}
@@ -148,7 +148,7 @@ func (s *Sender) deliverLogout(ctx context.Context, logout wire.Logout, warnings
 			_, err := s.cluster.ReportLogout(ctx, report)
 			return err
 		}
-		if !wait(ctx, retryPause) {
+		if !pauseUnlessDone(ctx, retryPause) {
 			break
 		}
 	}
@@ -180,8 +180,8 @@ func (s *Sender) issueToken(ctx context.Context, logout wire.Logout) (string, er
 	return draft.Sign()
 }
 
-// wait pauses, and returns false if ctx ends first.
-func wait(ctx context.Context, pause time.Duration) bool {
+// pauseUnlessDone waits, and returns false if ctx ends first.
+func pauseUnlessDone(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -196,7 +196,7 @@ type warner struct {
 	warnedAt time.Time
 }
 
-func (w *warner) warn(ctx context.Context, message string, err error) {
+func (w *warner) warnSparingly(ctx context.Context, message string, err error) {
 	if ctx.Err() == nil && time.Since(w.warnedAt) >= time.Minute {
 		w.warnedAt = time.Now()
 		w.log.Warn(message, "error", err)
