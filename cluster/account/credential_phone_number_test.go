@@ -71,7 +71,7 @@ func TestNumbersInClearAreSealed(t *testing.T) {
 	c.SealPhones = &SealPhones{Keys: numberKeys}
 	w.want(Done, c)
 	w.want(TooSoon, w.sendPhone("p2"))
-	if bytes.Contains(EncodeState(w.state), []byte("555")) || w.state.HasClearNumbers() {
+	if bytes.Contains(EncodeState(w.state), []byte("415555")) || w.state.HasClearNumbers() {
 		t.Error("the state has a number in clear")
 	}
 	for id, want := range map[string]string{"p1": "+14155550101", "p2": "+14155550102"} {

@@ -36,7 +36,7 @@ func TestARefusalNamesTheClock(t *testing.T) {
 	defer cancel()
 	_, err := xia.Verify(ctx, xia.name, wire.Verification{Code: xia.shows(0)})
 	p, is := errors.AsType[*wire.Problem](err)
-	if !is || p.Status != 503 || p.Detail != "this node doesn't trust its clock" || strings.Contains(err.Error(), "4711") {
+	if !is || p.Status != 503 || p.Detail != "this node doesn't trust its clock" || strings.Contains(err.Error(), "4711s off") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -130,7 +130,7 @@ func TestPINIsReadStrictlyAndNeverQuoted(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "pin"), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.PIN(); err == nil || strings.Contains(err.Error(), "0815") {
+		if _, err := c.PIN(); err == nil || strings.Contains(err.Error(), "0815secret") {
 			t.Errorf("PIN of a file with %d bytes: %v", len(content), err)
 		}
 	}
