@@ -20,8 +20,6 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-var errKeyFileMode = errors.New("can be read by users other than its owner")
-
 // readKeyFile reads token_keys_file. It has, for each key, a PEM block with the private key and the time from which it signs, and one
 // with its certificate. So all portals with the same file change keys at the same moment.
 func readKeyFile(path string) (keys keySchedule, _ error) {
@@ -30,7 +28,7 @@ func readKeyFile(path string) (keys keySchedule, _ error) {
 		return nil, err
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("%s %w; run `chmod 600 %[1]s`", path, errKeyFileMode)
+		return nil, fmt.Errorf("%s can be read by users other than its owner; run `chmod 600 %[1]s`", path)
 	}
 	for len(keys) == 0 || len(bytes.TrimSpace(rest)) > 0 {
 		var private, public *pem.Block
@@ -43,6 +41,26 @@ func readKeyFile(path string) (keys keySchedule, _ error) {
 		keys = append(keys, key)
 	}
 	return newKeySchedule(keys), nil
+}
+
+// mayStillHoldKeys reports whether a file that readKeyFile rejects seems to contain one of these keys. A planned
+// rotation leaves the current key in the file, and a replacement doesn't.
+func mayStillHoldKeys(path string, size int64, keys keySchedule) bool {
+	text, err := textfile.ReadBytes(path, maxKeyFileBytes)
+	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable { // only the size can show a second key
+		return len(keys) > 0 && size >= int64(len(keys[0].pem))*3/2
+	}
+
+	const fullLine = 64 // characters of base64 in PEM
+	for _, key := range keys {
+		private, _, _ := bytes.Cut(key.pem, []byte("-----END")) // all certificates have some lines in common
+		for line := range bytes.FieldsSeq(private) {
+			if len(line) == fullLine && bytes.Contains(text, line) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func parseTokenKey(private, public *pem.Block) (_ tokenKey, ok bool) {

@@ -121,6 +121,46 @@ func TestTokenKeyEndsWithItsFile(t *testing.T) {
 	expectKey("a deletion", "")
 }
 
+func TestDamagedKeyFileRevokesTheKeyUnlessItIsStillInIt(t *testing.T) {
+	path, now := t.TempDir()+"/keys.pem", time.Now()
+	oldKey, err := newTokenKey(now, now)
+	check(t, err)
+	newKey, err := newTokenKey(now, now)
+	check(t, err)
+	replaced, rotated := string(newKey.pem), string(oldKey.pem)+string(newKey.pem)
+
+	for name, c := range map[string]struct {
+		text   string
+		age    time.Duration
+		isKept bool
+	}{
+		"a replacement that is cut off":     {replaced[:2000], time.Minute, false},
+		"a replacement without line breaks": {strings.ReplaceAll(replaced, "\n", " "), time.Minute, false},
+		"an emptied file":                   {"", time.Minute, false},
+		"a file that is too large":          {strings.Repeat(replaced, 100), time.Minute, false},
+		"a copy that has just begun":        {"", 0, true},
+		"a rotation that is cut off":        {rotated[:2000], time.Minute, true},
+		"a rotation without line breaks":    {strings.ReplaceAll(rotated, "\n", " "), time.Minute, true},
+	} {
+		check(t, os.WriteFile(path, oldKey.pem, 0o600))
+		k, err := (KeySource{File: path}).Open(hclog.NewNullLogger())
+		check(t, err)
+
+		later := now.Add(time.Hour)
+		check(t, os.WriteFile(path, []byte(c.text), 0o600))
+		check(t, os.Chtimes(path, later, later.Add(-c.age)))
+		_, err = k.findSigningKey(jose.RS256, later)
+		if isPublished := len(k.Set(later).Keys) > 0; isPublished != c.isKept || (err == nil) != c.isKept {
+			t.Errorf("after %s, the old key is published: %t; signing gives %v", name, isPublished, err)
+		}
+
+		check(t, os.WriteFile(path, newKey.pem, 0o600))
+		if findSigningKeyID(t, k, later.Add(time.Minute)) != newKey.KeyID {
+			t.Errorf("after %s, a good copy isn't used", name)
+		}
+	}
+}
+
 func TestRedirectURIsAreExactAndEncrypted(t *testing.T) {
 	for _, bad := range []string{
 		"http://app.example/", "https://*.example/", "https://app.example/#x", "/back", "javascript:alert(1)", "https://me@app.example/", "https://a;b/",

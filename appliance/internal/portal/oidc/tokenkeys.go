@@ -89,7 +89,7 @@ func (k *TokenKeys) readFiles(now time.Time) error {
 	k.readAt = now
 	var problems []error
 	if path := k.source.File; path != "" {
-		switch err := k.readFileKeys(); {
+		switch err := k.readFileKeys(now); {
 		case errors.Is(err, fs.ErrNotExist):
 			problems = append(problems, fmt.Errorf("token_keys_file: %w; `strongroom connect portal key %s` makes it", err, path))
 		case err != nil:
@@ -105,10 +105,9 @@ func (k *TokenKeys) readFiles(now time.Time) error {
 	return errors.Join(problems...)
 }
 
-// readFileKeys reloads token_keys_file. It revokes the old keys if the file is deleted or recreated, as after a theft,
-// even if the new file has the wrong owner or mode. The same mistake in a planned rotation must lock nobody out. Such a
-// file is recognised by its size, because it has a second key.
-func (k *TokenKeys) readFileKeys() error {
+// readFileKeys reloads token_keys_file. It revokes the old keys if the file is deleted or replaced, as after a theft,
+// even if the new file can't be used. The same mistake in a planned rotation must lock nobody out.
+func (k *TokenKeys) readFileKeys(now time.Time) error {
 	info, err := os.Stat(k.source.File)
 	if errors.Is(err, fs.ErrNotExist) {
 		k.fileKeys = nil
@@ -123,16 +122,16 @@ func (k *TokenKeys) readFileKeys() error {
 		return nil
 	}
 
-	hasWrongRights := errors.Is(err, fs.ErrPermission) || errors.Is(err, errKeyFileMode)
-	hasOneKey := len(k.fileKeys) > 0 && info.Size() < int64(len(k.fileKeys[0].pem))*3/2
-	if hasWrongRights && hasOneKey && !info.ModTime().Equal(k.fileWrittenAt) {
+	hasChanged := !info.ModTime().Equal(k.fileWrittenAt)
+	isBeingCopied := info.Size() == 0 && now.Sub(info.ModTime()).Abs() < rereadAfter
+	if hasChanged && !isBeingCopied && !mayStillHoldKeys(k.source.File, info.Size(), k.fileKeys) {
 		k.fileKeys = nil
 	}
 	return err
 }
 
 var errNoFileKey = errors.New("token_keys_file was deleted or replaced, so this portal signs no ID tokens; " +
-	"give the new file to the portal's user, with mode 600")
+	"give an undamaged copy of the new file to the portal's user, with mode 600")
 
 // CheckFile is the health check of keys that are only in a file.
 func (k *TokenKeys) CheckFile(context.Context) error {
