@@ -68,6 +68,7 @@ func (p *expiredPasswords) addRenewalRoutes() {
 }
 
 // newRenewalStep asks for the second factor. A trusted browser isn't enough: an old password is the likeliest to have leaked.
+// The step has no Service, so it is logged for "My account". The application gets its own row if it gets a token.
 func newRenewalStep(person directory.Person, account string) step {
 	return step{
 		For: renewalPurpose, Account: account, Name: person.Login, Person: newPersonRef(person), Fresh: true,
@@ -187,6 +188,7 @@ func (p *expiredPasswords) writePassword(
 		return flash{}, http.StatusOK
 	}
 	if rejection, isRejected := errors.AsType[directory.PasswordRejection](err); isRejected {
+		p.Log.Info("the directory refuses a new password", "login", person.Login, "reason", err)
 		return explainPasswordRejection(rejection), http.StatusBadRequest
 	}
 	p.Log.Error("changing a password", "login", person.Login, "error", err)

@@ -162,7 +162,7 @@ func (p *singleSignOn) handleSSOPasswordForm(w http.ResponseWriter, r *http.Requ
 	case renews:
 		q.Session = oidc.Session{}
 		renewal := newRenewalStep(person, account)
-		renewal.Carry, renewal.Back, renewal.Service = newPromptStep(q).Carry, q.Origin(), p.OIDC.ServiceName(q)
+		renewal.Carry, renewal.Back = newPromptStep(q).Carry, q.Origin()
 		p.secondFactor.beginStep(w, r, renewal)
 	default:
 		q.Account, q.Subject, q.Name, q.Session = account, person.ID, person.Login, oidc.Session{PasswordSet: person.PasswordSet}

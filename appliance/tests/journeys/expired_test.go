@@ -87,8 +87,12 @@ func TestDirectorySignInGoesOnAfterAnExpiredPassword(t *testing.T) {
 	s.Directory.DemandNewPassword("ann")
 
 	thiefsForm := s.OpenChat("ann").EnterCode(app.NextCode()).RequireName("new-password")
-	rowsBefore, began := len(s.ListSignInRows()), time.Now().Unix()
+	began := time.Now().Unix()
 	form := s.OpenChat("ann").EnterCode(app.NextCode())
+	earlierRows := s.ListSignInRows()
+	if last := earlierRows[len(earlierRows)-1]; last.Application != "My account" {
+		t.Errorf("before the new password, the report has the row %+v", last)
+	}
 	if form.Browser.HasSSOSession(site.ChatClient) {
 		t.Error("an expired password opens a session")
 	}
@@ -98,7 +102,7 @@ func TestDirectorySignInGoesOnAfterAnExpiredPassword(t *testing.T) {
 	if fmt.Sprint(token.Claims["amr"]) != "[pwd otp mfa]" || !isInTime {
 		t.Errorf("the claims are %v", token.Claims)
 	}
-	rows := s.ListSignInRows()[rowsBefore:]
+	rows := s.ListSignInRows()[len(earlierRows):]
 	if len(rows) != 1 || !strings.Contains(site.RedirectURI, "//"+rows[0].Application+"/") || rows[0].Factor != "code" {
 		t.Errorf("the report's rows are %+v", rows)
 	}
