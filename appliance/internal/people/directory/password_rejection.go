@@ -85,6 +85,9 @@ func explainPasswordError(err error) error {
 		return fmt.Errorf("%w: %w", errWriteForbidden, rejectedReadOnly)
 	case strings.HasPrefix(message, windowsPasswordRestriction), answer.ResultCode == ldap.LDAPResultConstraintViolation:
 		return rejectedByRules
+	case answer.ResultCode == ldap.LDAPResultUnwillingToPerform: // trying again won't help
+		return fmt.Errorf("%w, as OpenLDAP answers if bind_dn has no access to userPassword: %w",
+			stripServerText(err), rejectedReadOnly)
 	}
 	return fmt.Errorf("writing a password: %w", stripServerText(err))
 }

@@ -77,6 +77,23 @@ func TestDirectoryChangesAPasswordOrSaysWhyNot(t *testing.T) {
 	}
 }
 
+func TestExpiredPasswordThatTheServiceAccountCannotWriteIsReadOnly(t *testing.T) {
+	t.Parallel()
+	for _, right := range []string{"none", "auth"} {
+		server := rig.StartOpenLDAP(t, `access to attrs=userPassword by dn.exact="`+rig.Searcher+`" `+right+" by * break")
+		server.Add("ann", "expired")
+		server.ExpirePassword("expired")
+		r := passwordRig{Directory: openCompany(t, server), t: t}
+
+		change := PasswordChange{Old: password, New: wire.NewSecret(newPassword)}
+		for name, want := range map[string]error{"ann": nil, "expired": rejectedReadOnly} {
+			if err := r.ChangePassword(t.Context(), r.find(name), change); !errors.Is(err, want) {
+				t.Errorf("with the right %s, %s gets %v; want %v", right, name, err, want)
+			}
+		}
+	}
+}
+
 func TestDirectoryResetsOnlyDelegatedPasswords(t *testing.T) {
 	t.Parallel()
 	r := startPasswordRig(t, "ann", "officer", "admin")
