@@ -101,6 +101,9 @@ func TestSuspendedPasskeyLetsNoCodeIn(t *testing.T) {
 	earlierPrompt.EnterCode(app.NextCode()).RequireText("Only a passkey signs you in now")
 	earlierSession.ChangeAccount(site.Fields{"do": "add-passkey"}).RequireText("Your passkey is suspended")
 
+	// An invitation replaces the last key, and so does a reset.
+	report := site.Fields{"do": "lost", "id": s.FindNewestCredential("ann", wire.KindPasskey)}
+	s.SignInWithPasskey("ann", s.AddInvitedPasskey("ann")).ChangeAccount(report).RequireText("It is reported lost")
 	key, _ := s.EnrolPasskey(s.ResetAccount("ann"))
 	s.SignInWithPasskey("ann", key)
 }
