@@ -51,21 +51,44 @@ func (s *service) addPortalChecks(c portal.Config, settings *oidcSettings) {
 		}
 		return result, err
 	}
+	s.requiredProbe = func(ctx context.Context) error {
+		return errors.Join(s.checkTenantOfReceipts(ctx, c.ReceiptsFor), s.checkLevelForModule(ctx, c.OIDC))
+	}
 	if c.OIDC == nil {
 		return
 	}
 	s.addAdvisoryProbe(func(ctx context.Context) []error { return comparePublishedKeys(ctx, c.OIDC) })
 	if c.OIDC.Keys.IsInModule() {
 		s.addHealthCheck("module", c.OIDC.Keys.CheckModule)
-		s.requiredProbe = s.checkLevelForModule
 	} else {
 		s.addHealthCheck("token-keys", c.OIDC.Keys.CheckFile)
 	}
 }
 
+// checkTenantOfReceipts checks that receipts_for_tenant names the portal's own tenant.
+// It passes if the key isn't admitted yet, which Try reports.
+func (s *service) checkTenantOfReceipts(ctx context.Context, tenant string) error {
+	if tenant == "" {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	identity, err := s.findOwnIdentity(ctx)
+	if err != nil || strings.Contains("/"+identity, "/tenant/"+tenant+"/") {
+		return nil
+	}
+	return fmt.Errorf("receipts_for_tenant: %q is not the tenant of this portal's key, %s, so nobody can sign in; "+
+		"correct the name", tenant, identity)
+}
+
 // checkLevelForModule checks that the cluster's feature level supports token keys in a module.
 // A front-end can infer the level only from an account, so the check passes if it can't read one.
-func (s *service) checkLevelForModule(ctx context.Context) error {
+func (s *service) checkLevelForModule(ctx context.Context, provider *oidc.Provider) error {
+	if provider == nil || !provider.Keys.IsInModule() {
+		return nil
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	list, err := s.cluster.ListAccounts(ctx, wire.AccountQuery{Limit: 1})

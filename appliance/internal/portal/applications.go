@@ -11,7 +11,7 @@ var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: acc
 // ListApplications describes all that people sign in to at this portal.
 func (c Config) ListApplications() []access.Application {
 	applications := []access.Application{myAccountApplication}
-	applications[0].CanEnrol = c.EnrolWithPassword
+	applications[0].CanEnrol, applications[0].NeedsReceipts = c.EnrolWithPassword, c.ReceiptsFor != ""
 	applications[0].Origin, applications[0].PasswordChecker = originOfURL(c.URL), access.CheckedByConnector
 	if c.OIDC != nil {
 		for _, client := range c.OIDC.Clients {
@@ -27,7 +27,7 @@ func (c Config) DescribeClient(client *oidc.Client) access.Application {
 	a := access.Application{
 		Name: client.ID, ShownName: client.Name, Methods: access.WebMethods, AllowedGroups: client.AllowedGroups,
 		CanWaive: client.AskPassword && !client.RequirePasskey && c.ReceiptsFor == "", WaiverGroup: c.WaiverGroup,
-		Origin: originOfURL(c.URL), PasswordChecker: access.CheckedByApplication,
+		Origin: originOfURL(c.URL), PasswordChecker: access.CheckedByApplication, NeedsReceipts: c.ReceiptsFor != "",
 	}
 	if client.AskPassword {
 		a.PasswordChecker = access.CheckedByConnector

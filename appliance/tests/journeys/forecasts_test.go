@@ -56,6 +56,35 @@ func TestClosedApplicationIsCriticalInCheckAndMetrics(t *testing.T) {
 	}
 }
 
+func TestCheckFindsReceiptsThatCannotWork(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, site.Config{PortalKeys: `receipts_for_tenant = "acme"`})
+	s.EnrolApp(s.Invite("ann"))
+	check := func() error {
+		trial := connect.Trial{Config: s.FindConfig(connect.Portal)}
+		_, err := connect.Portal.Try(t.Context(), trial, hclog.NewNullLogger())
+		return err
+	}
+	expectClosed := func(cause string) {
+		t.Helper()
+		s.NewBrowser().EnterPassword("ann").RequireName("note")
+		if err := check(); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("check says %v; want %q", err, cause)
+		}
+	}
+	rig.Check(t, check())
+
+	s.ChangePolicy(func(p *wire.Policy) { p.PasskeyRPID, p.PasskeyOrigins = "", nil })
+	expectClosed("receipts_for_tenant, but the policy has no passkey_rp_id")
+
+	address := rig.FreeAddress(t)
+	s.PortalURL = "http://" + strings.Replace(address, "127.0.0.1", site.RelyingParty, 1)
+	s.ChangePolicy(func(p *wire.Policy) { p.PasskeyRPID, p.PasskeyOrigins = site.RelyingParty, []string{s.PortalURL} })
+	s.Config.PortalKeys = `receipts_for_tenant = "acne"`
+	s.StartPortal(address)
+	expectClosed(`"acne" is not the tenant`)
+}
+
 func TestNewPhoneLearnsOfItsWaitAndLocksNothing(t *testing.T) {
 	t.Parallel()
 	const gateways = "gateways = [{service = 'wifi', accepts = ['password_and_code']}]"

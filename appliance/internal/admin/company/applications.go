@@ -18,7 +18,7 @@ func (in *instance) describeApplications() (applications []access.Application) {
 		applications = append(applications, in.describeClient(client))
 	}
 	if in.part == portalPart {
-		myAccount := portal.Config{URL: stringAt(in.settings, "url")}.ListApplications()[0]
+		myAccount := in.describePortal().ListApplications()[0]
 		myAccount.IgnoresAddress = !in.knowsWebAddresses()
 		applications = append(applications, myAccount)
 	}
@@ -28,7 +28,7 @@ func (in *instance) describeApplications() (applications []access.Application) {
 // describeClient is describeApplications for one gateway or OpenID client.
 func (in *instance) describeClient(client table) (a access.Application) {
 	if in.part == portalPart {
-		a = portal.Config{URL: stringAt(in.settings, "url")}.DescribeClient(&oidc.Client{
+		a = in.describePortal().DescribeClient(&oidc.Client{
 			ID: applicationOf(client), AskPassword: client["ask_password"] == true,
 			RequirePasskey: client["require_passkey"] == true,
 		})
@@ -43,6 +43,11 @@ func (in *instance) describeClient(client table) (a access.Application) {
 	a = connect.DescribeGateway(gateway, in.settings["ldap"] != nil)
 	a.IgnoresAddress = client["sends_address"] != true
 	return a
+}
+
+// describePortal returns the settings of a portal that decide which second factors can work there.
+func (in *instance) describePortal() portal.Config {
+	return portal.Config{URL: stringAt(in.settings, "url"), ReceiptsFor: stringAt(in.settings, "receipts_for_tenant")}
 }
 
 func (in *instance) knowsWebAddresses() bool {

@@ -26,6 +26,7 @@ type Application struct {
 
 	Origin          string // of the page that asks for passkeys; empty: unknown
 	PasswordChecker PasswordChecker
+	NeedsReceipts   bool // also for codes. A receipt is bound to its sign-in by a passkey challenge
 
 	AllowedGroups []string // empty: everybody
 	// RequiredGroups must exist: the application is told of groups, and may restrict by them.

@@ -51,6 +51,8 @@ func DescribeDraft(draft wire.Policy, hasSMSGateway bool) Policy {
 func (p Policy) explainClosedMethod(a Application, method string) string {
 	isPasskey := method == wire.MethodPasskey
 	switch {
+	case a.NeedsReceipts && p.Passkeys.RPID == "":
+		return "the portal has receipts_for_tenant, but the policy has no passkey_rp_id"
 	case isPasskey && p.Passkeys.RPID == "":
 		return "the policy has no passkey_rp_id"
 	case isPasskey && a.Origin != "" && !slices.Contains(p.Passkeys.Origins, a.Origin):
