@@ -3,6 +3,7 @@ package fence
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -60,6 +61,32 @@ func (r record) encodeWithoutTimestamp() []byte {
 	return machine.Encode(r)
 }
 
+// hasChecksum reports whether the file ends with the record's SHA-256. Release 1.9.0 can't read such a file, so the
+// checksum begins with the cluster's first timestamp, when a downgrade is no longer possible.
+func (r record) hasChecksum() bool { return r.Standing.Uptime.Term != 0 }
+
+// encodeFile returns the content of recordFile.
+func (r record) encodeFile() []byte {
+	content := machine.Encode(r)
+	if !r.hasChecksum() {
+		return content
+	}
+	sum := sha256.Sum256(content)
+	return append(content, sum[:]...)
+}
+
+// decodeRecordFile is the reverse of encodeFile.
+func decodeRecordFile(content []byte) (r record, err error) {
+	sum := sha256.Sum256(content[:max(0, len(content)-sha256.Size)])
+	encoded, isIntact := bytes.CutSuffix(content, sum[:])
+
+	err = machine.Decode(encoded, &r)
+	if !isIntact && (err != nil || r.hasChecksum()) {
+		return record{}, errors.New("its format or its checksum is wrong")
+	}
+	return r, err
+}
+
 // stop is a notice that the node has accepted.
 type stop struct {
 	Epoch  machine.EpochID    `cbor:"1,keyasint"`
@@ -75,14 +102,18 @@ func Open(cfg *config.Config, log hclog.Logger) (g *Guard, err error) {
 	g.conflicts.byAddress = map[string]conflict{}
 
 	content, err := os.ReadFile(g.recordPath())
-	if err == nil {
-		err = machine.Decode(content, &g.record)
-		g.stored = g.record.encodeWithoutTimestamp()
+	if errors.Is(err, fs.ErrNotExist) {
+		return g, nil
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("reading %s: %w. It says whether a restore has replaced this node. If none has, "+
-			"delete the file", g.recordPath(), err)
+	if err != nil {
+		return nil, fmt.Errorf("checking whether a restore has replaced this node: %w", err)
 	}
+
+	if g.record, err = decodeRecordFile(content); err != nil {
+		const fix = "It says whether a restore has replaced this node. If none has, delete the file"
+		return nil, &durable.DamagedError{Path: g.recordPath(), Err: err, Fix: fix}
+	}
+	g.stored = g.record.encodeWithoutTimestamp()
 	return g, nil
 }
 
@@ -95,7 +126,7 @@ func (g *Guard) storeRecord(r record) error {
 		return nil
 	}
 
-	if err := durable.WriteFile(g.recordPath(), machine.Encode(r), 0o600); err != nil {
+	if err := durable.WriteFile(g.recordPath(), r.encodeFile(), 0o600); err != nil {
 		return fmt.Errorf("writing %s: %w", recordFile, err)
 	}
 	g.stored = encoded

@@ -3,12 +3,14 @@ package fence
 import (
 	"bytes"
 	"errors"
+	"os"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -51,6 +53,39 @@ func TestRecordIsWrittenForAnOutageButNotForATimestamp(t *testing.T) {
 		if got := openGuard(t, dir, 1).Standing().Uptime.Last; got != run.stored {
 			t.Errorf("after the timestamp %d, the file has %d; want %d", run.to, got, run.stored)
 		}
+	}
+}
+
+// With a higher Applied, the guard would never again take the operators or the uptime from the state.
+func TestFlippedBitInTheRecordIsNamed(t *testing.T) {
+	g := openGuard(t, t.TempDir(), 1)
+	standing := g.Standing()
+	standing.Uptime = machine.Uptime{Last: 10, Term: 1}
+	g.record.Stop = &stop{Notice: machine.StopNotice{Signature: make([]byte, 64)}} // 96 would include the checksum
+	writeErr := g.KeepStanding(standing, 1000)
+	intact, readErr := os.ReadFile(g.recordPath())
+	if _, err := Open(g.cfg, g.log); errors.Join(writeErr, readErr, err) != nil {
+		t.Fatal(writeErr, readErr, err)
+	}
+
+	for bit := range 8 * len(intact) {
+		content := bytes.Clone(intact)
+		content[bit/8] ^= 1 << (bit % 8)
+		if err := os.WriteFile(g.recordPath(), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		_, err := Open(g.cfg, g.log)
+		if damage, isNamed := errors.AsType[*durable.DamagedError](err); !isNamed || damage.Path != g.recordPath() {
+			t.Errorf("bit %d: %v", bit, err)
+		}
+	}
+}
+
+func TestRecordIsPlainCBORWhileADowngradeIsPossible(t *testing.T) {
+	content, err := os.ReadFile(openGuard(t, t.TempDir(), 1).recordPath())
+	if err = errors.Join(err, machine.Decode(content, &record{})); err != nil {
+		t.Error(err)
 	}
 }
 
