@@ -156,6 +156,10 @@ root there can forge a backup. Write down the SHA-256 of the state. Before a res
 		t.Say("the backup is good as far as this node can tell: it is whole, and its state is signed")
 		t.Say("not checked: the seeds in it, the safe's keys and secrets, and the keys of the operators. A restore needs them all")
 		t.Say("`strongroom backup verify --safe FOLDER BACKUP` tries the safe and the seeds")
+		if chain.IsScheduled() {
+			t.Warn(fmt.Sprintf("the nodes can delete this backup once they have made %d more (backup.keep). "+
+				"Verify a newer one before then, or keep a copy of the files", cfg.Backup.Keep))
+		}
 		return line, nil
 	})
 	return c

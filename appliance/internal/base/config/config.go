@@ -134,7 +134,8 @@ type Backup struct {
 	To string `toml:"to"`
 	// The node makes one backup in each such period. Limits: at least 1s.
 	Every time.Duration `toml:"every"`
-	// How many of the newest backups can be restored. Older ones are deleted when these don't need them. Limits: 1 to 10000.
+	// How many periods keep their last backup. The same number of newest backups is kept too. Others are deleted
+	// when these don't need them. Limits: 1 to 10000.
 	Keep int `toml:"keep"`
 	// The address of the S3 service. Limits: an https or http URL.
 	Endpoint string `toml:"endpoint"`

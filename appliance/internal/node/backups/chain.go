@@ -14,6 +14,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,9 @@ type Chain struct {
 
 // Newest describes the last backup of the chain.
 func (c *Chain) Newest() backup.About { return c.about[len(c.about)-1] }
+
+// IsScheduled reports whether a schedule has made the newest file, and so will delete it.
+func (c *Chain) IsScheduled() bool { return isScheduledName(filepath.Base(c.Paths[len(c.Paths)-1])) }
 
 // ListMissingEntries returns the log entries that only earlier files have, which aren't in the chain.
 func (c *Chain) ListMissingEntries() (missing []machine.MissingEntries) {

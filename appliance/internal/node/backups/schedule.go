@@ -170,7 +170,7 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	s.names[made.name], s.hasSupersededForeign = true, len(s.foreign) > 0
 	// It has replaced one of the same second.
 	s.known = append(slices.DeleteFunc(s.known, func(b storedBackup) bool { return b.name == made.name }), made)
-	for _, name := range namesToDelete(s.known, s.Keep) {
+	for _, name := range namesToDelete(s.known, s.Keep, s.Every) {
 		if err := in.remove(ctx, name); err != nil {
 			return errors.Join(fmt.Errorf("deleting an old backup: %w", err), trouble)
 		}

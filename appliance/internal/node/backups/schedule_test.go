@@ -40,7 +40,7 @@ func TestTheNewestBackupsCanAlwaysBeRestored(t *testing.T) {
 				all = append(all, storedBackup{fmt.Sprint(day, len(all)), backup.About{Epoch: epoch, From: from, To: log}})
 				log += int64(r.IntN(2)) * 256
 			}
-			old := namesToDelete(all, keep)
+			old := namesToDelete(all, keep, time.Hour)
 			all = slices.DeleteFunc(all, func(b storedBackup) bool { return slices.Contains(old, b.name) })
 			most = max(most, len(all))
 			for end := len(all); end > max(len(all)-keep, 0); end-- {
@@ -58,6 +58,31 @@ func TestTheNewestBackupsCanAlwaysBeRestored(t *testing.T) {
 		}
 		if most > 3*keep {
 			t.Errorf("seed %d: %d backups were kept to restore %d", seed, most, keep)
+		}
+	}
+}
+
+func TestExtraBackupsDisplaceNoEarlierDay(t *testing.T) {
+	const keep, day = 14, 24 * time.Hour
+	var all []storedBackup
+	for today := range 60 {
+		from := nextLogStart(all, backup.About{}, keep)
+		for maker := range 3 {
+			made := time.Date(2026, 1, 1+today, 0, 0, maker, 0, time.UTC)
+			about := backup.About{Made: made, From: from, To: int64(today+1) * 256}
+			all = append(all, storedBackup{fmt.Sprint(today, maker), about})
+		}
+		old := namesToDelete(all, keep, day)
+		all = slices.DeleteFunc(all, func(b storedBackup) bool { return slices.Contains(old, b.name) })
+
+		for earlier := max(0, today+1-keep); earlier <= today; earlier++ {
+			i := slices.IndexFunc(all, func(b storedBackup) bool { return b.name == fmt.Sprint(earlier, 2) })
+			if i < 0 || all[newestSeriesIndexes(all[:i+1])[0]].From > 0 {
+				t.Fatalf("on day %d, the last backup of day %d is gone, or a part of its log", today, earlier)
+			}
+		}
+		if len(all) > 2*keep {
+			t.Fatalf("on day %d, there are %d files", today, len(all))
 		}
 	}
 }
@@ -154,10 +179,10 @@ func TestBackupsBeforeAnUnreadableOneStay(t *testing.T) {
 	all := []storedBackup{ // the one from 256 to 512 can't be read
 		{"first", backup.About{To: 256}}, {"third", backup.About{From: 512, To: 768}}, {"whole", backup.About{To: 1024}},
 	}
-	if old := namesToDelete(all, 2); old != nil {
+	if old := namesToDelete(all, 2, time.Hour); old != nil {
 		t.Errorf("%q are deleted, though the third is kept", old)
 	}
-	if old := namesToDelete(all, 1); !slices.Equal(old, []string{"first", "third"}) {
+	if old := namesToDelete(all, 1, time.Hour); !slices.Equal(old, []string{"first", "third"}) {
 		t.Errorf("%q are deleted when only the whole one is kept", old)
 	}
 }

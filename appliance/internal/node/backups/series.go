@@ -20,6 +20,10 @@ const (
 	backupSuffix = ".backup"
 )
 
+func isScheduledName(name string) bool {
+	return strings.HasPrefix(name, backupPrefix) && strings.HasSuffix(name, backupSuffix)
+}
+
 type storedBackup struct {
 	name string
 	backup.About
@@ -36,7 +40,7 @@ func listBackupNames(ctx context.Context, in store) (map[string]bool, error) {
 	all, err := in.list(ctx)
 	names := map[string]bool{}
 	for _, name := range all {
-		if err == nil && strings.HasPrefix(name, backupPrefix) && strings.HasSuffix(name, backupSuffix) {
+		if err == nil && isScheduledName(name) {
 			names[name] = true
 		}
 	}
@@ -172,12 +176,25 @@ func nextLogStart(all []storedBackup, present backup.About, keep int) int64 {
 	return all[len(all)-1].To
 }
 
-// namesToDelete returns the backups that the newest ones don't need. If a series has a gap, a file may be unreadable only for
-// now. Then all before the gap stay.
-func namesToDelete(all []storedBackup, keep int) (names []string) {
+// listRetainedIndexes returns the indexes of the newest backups, and of the last one in each of the newest periods.
+// So extra backups, after a change of keys or by several nodes at once, don't displace those of earlier days.
+func listRetainedIndexes(all []storedBackup, keep int, every time.Duration) (indexes []int) {
+	periods := map[time.Time]bool{}
+	for i, b := range slices.Backward(all) {
+		period := b.Made.UTC().Truncate(every)
+		if len(indexes) < keep || len(periods) < keep && !periods[period] {
+			indexes, periods[period] = append(indexes, i), true
+		}
+	}
+	return indexes
+}
+
+// namesToDelete returns the backups that the retained ones don't need. If a series has a gap, a file may be unreadable
+// only for now. Then all before the gap stay.
+func namesToDelete(all []storedBackup, keep int, every time.Duration) (names []string) {
 	needed, gap := map[int]bool{}, 0
-	for end := len(all); end > max(len(all)-keep, 0); end-- {
-		indexes := newestSeriesIndexes(all[:end])
+	for _, retained := range listRetainedIndexes(all, keep, every) {
+		indexes := newestSeriesIndexes(all[:retained+1])
 		for _, i := range indexes {
 			needed[i] = true
 		}
