@@ -86,6 +86,8 @@ func installUpgradeAndPurge(t *testing.T, r release) {
 	m.await("test $(systemctl show -P NRestarts strongroom) = 1; " + upgraded)
 	m.run("apt-get install -y /mnt/next.deb")
 	m.await(upgraded)
+	m.await(`started() { systemctl show -P ExecMainStartTimestampMonotonic $1; }
+		test $(started strongroom-connect@portal) -gt $(started strongroom)`)
 	_, ask, _ := strings.Cut(verify, "|")
 	m.fails(ask+" </dev/shm/code", "the outcome is wrong")
 	m.run(strings.Replace(verify, "--totp", "--totp --now '30 seconds'", 1))
