@@ -55,6 +55,7 @@ var fileOpeners = map[string]struct {
 	"appliance/internal/image/initrd/initrd.go":             {1, ownFile},
 	"appliance/internal/image/supervisor/console.go":        {1, notText},
 	"appliance/internal/image/supervisor/data.go":           {1, notText},
+	"appliance/internal/image/supervisor/loader.go":         {1, notText},
 	"appliance/internal/image/supervisor/system.go":         {1, ownFile},
 	"appliance/internal/image/initrd/power.go":              {1, notText},
 	"appliance/internal/admin/setup/lab.go":                 {2, ownFile},

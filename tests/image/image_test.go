@@ -31,10 +31,12 @@ func TestImageFromFirstBootToReplacement(t *testing.T) {
 	s := newCluster(t)
 	s.machine.powerOff()
 	stolen := s.machine.clone()
+	s.lowerLoaderVersion()
 	s.returnFromPowerCut()
 	s.fallBackTo(s.update(), s.programs)
 	s.changeSettingsAtConsole()
 	s.machine.powerOff()
+	s.machine.expectPresentLoader()
 	s.replaceAfterChangeOfPCR7()
 	s.machine.powerOff()
 
@@ -93,6 +95,7 @@ func (s *site) update() (version string) {
 
 	s.doApproved(updateCommand(s.t, builtChecksums))
 	s.machine.serial.await(`Strongroom \S+ image ` + version)
+	s.machine.serial.await(`BdsDxe`) // it restarts once more, to try the image's boot loader
 	s.machine.awaitReady()
 	s.expectCodeAccepted(s.machine, leasedHost)
 	s.t.Log(s.do("alice", "strongroom cluster status"))

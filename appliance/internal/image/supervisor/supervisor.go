@@ -71,7 +71,7 @@ func (s *supervisor) load() {
 	if s.dataErr == nil && !isPaired() {
 		s.record.Credentials, s.credentialsErr = parseCredentials(readOEMStrings())
 	}
-	s.updater = updater{running: s.version, record: &s.record}
+	s.updater = newUpdater(s.version, &s.record)
 }
 
 func (s *supervisor) newScreen(state string) *screen {
@@ -108,6 +108,9 @@ func (s *supervisor) reconcile(view *screen) (err error) {
 		view.showLock(s.dataErr)
 		if s.updater.canFallBack() {
 			return s.rebootFor(view, "falling back to the image before")
+		}
+		if s.updater.loader.isOnTrial() {
+			return s.rebootFor(view, "falling back to the installed boot loader")
 		}
 		return nil
 	}

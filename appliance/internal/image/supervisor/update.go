@@ -2,8 +2,11 @@ package supervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/nodereport"
@@ -16,12 +19,22 @@ type updater struct {
 	running string // the version
 	record  *record
 	status  string // for the console
+	loader  loaderUpdater
 
 	install     *job // nil: none
 	installing  machine.ApprovedImage
 	lastFailure error         // of installing that image; it stays during the next try, so that an alert can fire
 	excusedAt   time.Duration // the uptime at which the node last waited for others
 	hadQuorum   bool          // in this boot
+}
+
+func newUpdater(running string, r *record) updater {
+	return updater{running: running, record: r, loader: loaderUpdater{
+		partition: "/efi",
+		shipped:   readOrEmpty(shippedLoader),
+		booted:    decodeTextVariable(readOrEmpty(loaderVariable)),
+		sync:      unix.Sync,
+	}}
 }
 
 // updateNeed is what the updater asks of the machine.
@@ -67,13 +80,28 @@ func (u *updater) advance(report *nodereport.Report, service nodeService) (updat
 	}
 	var err error
 	if report.IsReady() { // only then is its approval the newest
-		err = u.followApproval(report.Approved)
+		err = errors.Join(u.updateLoader(report.Approved), u.followApproval(report.Approved))
 	}
 	if version := u.record.Installed.Image.Version; u.install == nil && exists(kernelPath(version, untried)) {
 		u.status = "image " + version + " is installed"
 		return needsTurn, err
 	}
+	if u.loader.wantsRestart {
+		u.status = "the next restart tries a new boot loader"
+		return needsTurn, err
+	}
 	return needsNothing, err
+}
+
+// updateLoader is the last step of an update, so a cancellation or a newer image ends it.
+func (u *updater) updateLoader(approved machine.ApprovedImage) error {
+	if approved.Image.Version != u.running {
+		return u.loader.dropTrial()
+	}
+	if err := u.loader.advance(approved.At); err != nil {
+		return fmt.Errorf("updating the boot loader: %w", err)
+	}
+	return nil
 }
 
 func (u *updater) judgeTrial(report *nodereport.Report, service nodeService) (updateNeed, error) {
@@ -135,7 +163,7 @@ func (u *updater) dropPendingImage() error {
 	if path := kernelPath(u.record.Installed.Image.Version, untried); exists(path) {
 		return durable.Remove(path)
 	}
-	return nil
+	return u.loader.dropTrial()
 }
 
 func (u *updater) watchInstall() error {
