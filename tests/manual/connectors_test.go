@@ -92,7 +92,7 @@ func setUpPrivacyIDEA(r *reader) {
 func setUpRADIUS(r *reader) {
 	directory, useDirectory := r.startDirectory()
 	r.edit = func() {
-		r.shell("cp ldap.secret etc/strongroom/")
+		r.shell("cp ldap.secret etc/strongroom/radius-ldap.secret")
 		r.editConfig("radius", append(useDirectory, "listen = ", `listen = "127.0.0.1:0"`,
 			`network = "192`, `network = "127.0.0.1/32"`, `secret_file = "wifi`, `secret_file = "vpn.secret"`,
 			`accepts = ."app_password`, `accepts = ["password_and_code"]`)...)
