@@ -97,18 +97,38 @@ func (p *people) requireOwner(w http.ResponseWriter, r *http.Request, account st
 	return login, err == nil
 }
 
-// checkNamedOwner is checkOwner for an OpenID request. A client without `ldap` names the account itself, and answers for its people.
-// The directory then counts only for an account that has a person's id.
+// checkNamedOwner is checkOwner for an OpenID request. A client without `ldap` names the account itself.
 func (p *people) checkNamedOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
 	switch {
 	case found != personRef{}:
 	case a.Person == nil:
-		return a.Account, nil
+		return a.Account, p.rejectDisabledOwner(ctx, a)
 	case a.Person.Renamed:
 		p.Log.Warn("refused", "login", directory.LoginOf(a), "reason", string(errRenamed))
 		return "", errRenamed
 	}
 	return p.checkOwner(ctx, a, found)
+}
+
+// optionalLookupTimeout bounds a directory lookup without which a sign-in continues.
+const optionalLookupTimeout = 3 * time.Second
+
+// rejectDisabledOwner returns a directory.Refusal if the entry with an unlinked account's name is disabled or expired.
+// The account may belong to a user outside the directory, so neither a missing entry nor an outage rejects it.
+func (p *people) rejectDisabledOwner(ctx context.Context, a *wire.Account) error {
+	if p.Directory == nil {
+		return nil
+	}
+	lookup, cancel := context.WithTimeout(ctx, optionalLookupTimeout)
+	defer cancel()
+
+	person, err := p.Directory.FindOwner(lookup, a)
+	if !directory.RefusalOf(err).MeansDisabled() {
+		return nil
+	}
+
+	p.Log.Info("refused", "login", person.Login, "reason", err.Error())
+	return p.applyDirectoryChanges(ctx, a, person, err)
 }
 
 // findAccountOf returns the name of a person's account. Unless ok, it has answered.

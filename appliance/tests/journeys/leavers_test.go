@@ -209,3 +209,34 @@ func TestConnectorsWithoutTheTableRefuseAnAccountThatWasRenamed(t *testing.T) {
 		}
 	}
 }
+
+func TestClientWithoutLDAPRejectsADisabledUserWithAnUnlinkedAccount(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, site.Config{Company: true, ClientWithoutLDAP: true})
+	apps := map[string]*site.App{}
+	for _, name := range []string{"ann", "bob", "contractor"} { // the last one isn't in the directory
+		apps[name], _ = s.EnrolApp(s.Invite(name))
+	}
+	expectToken := func(when, name string, want bool) {
+		t.Helper()
+		p := s.NewBrowser().OpenPrompt(name)
+		if got := p.Name() == "step" && p.EnterCode(apps[name].NextCode()).GivesToken(site.OIDCClientID); got != want {
+			t.Errorf("%s, %s gets a token: %t", when, name, got)
+		}
+	}
+
+	issuedCode := s.NewBrowser().OpenPrompt("ann").EnterCode(apps["ann"].NextCode()).ReadRedirect().Get("code")
+	s.Directory.Disable("ann")
+	if s.RedeemCode(issuedCode) != nil {
+		t.Error("a code from before the disabling gives a token")
+	}
+	expectToken("while disabled", "ann", false)
+	s.Directory.Enable("ann")
+	expectToken("when enabled again", "ann", true)
+
+	s.Directory.Lock("bob")
+	expectToken("while locked out", "bob", true)
+	expectToken("without an entry", "contractor", true)
+	s.Directory.Stop()
+	expectToken("while the directory is down", "contractor", true)
+}
