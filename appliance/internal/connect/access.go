@@ -120,6 +120,9 @@ func (s *service) tryAccess(ctx context.Context, result *TrialResult) error {
 	groups, errGroups := s.checkGroups(ctx)
 	warnings, errLists := s.directory.WarnOfLists(ctx, s.access.listGroupSettings())
 	warnings = slices.Concat(warnings, groups.Outdated, groups.PartlyHidden, groups.NearlyEmpty, groups.NotChecked)
+	if groups.Forgotten != nil {
+		warnings = append(warnings, groups.Forgotten)
+	}
 	for _, warning := range warnings {
 		s.log.Warn(warning.Error())
 	}

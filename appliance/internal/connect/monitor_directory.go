@@ -32,6 +32,7 @@ func (s *service) useDirectory(d *directory.Directory, stripDomains ...string) {
 		s.directory, s.stripDomains = d, stripDomains
 		d.RecallGroupsFrom(s.config.Credentials)
 		s.addHealthCheck("directory", d.Ready)
+		s.addAdvisoryProbe(func(context.Context) []error { return d.WarnOfUnsetKind() })
 	}
 }
 
@@ -47,7 +48,18 @@ func (m *monitor) watchServers(d *directory.Directory) {
 		}, []string{"server"}),
 	}
 	m.collectors = append(m.collectors, w.up, w.failures)
-	d.Observe(w.record)
+
+	warnOfKind := sync.OnceFunc(func() {
+		for _, warning := range d.WarnOfUnsetKind() {
+			m.log.Warn(warning.Error())
+		}
+	})
+	d.Observe(func(status directory.ServerStatus) {
+		w.record(status)
+		if status.Err == nil { // the product is known once a server has answered
+			warnOfKind()
+		}
+	})
 }
 
 func (w *serverWatch) record(status directory.ServerStatus) {

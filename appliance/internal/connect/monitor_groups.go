@@ -40,6 +40,7 @@ type groupWatch struct {
 	missingByName *prometheus.GaugeVec
 	missingLabels [][2]string // those that missingByName has
 	isUnsaved     bool
+	isForgotten   bool
 }
 
 // startWatchingGroups runs a groupWatch until ctx ends.
@@ -106,7 +107,10 @@ func (w *groupWatch) updateGauges(ctx context.Context) {
 		if groups.Unsaved != nil && !w.isUnsaved {
 			w.log.Warn("the record of groups can't be saved", "error", groups.Unsaved)
 		}
-		w.isUnsaved = groups.Unsaved != nil
+		if groups.Forgotten != nil && !w.isForgotten {
+			w.log.Warn("the record of groups is lost", "error", groups.Forgotten)
+		}
+		w.isUnsaved, w.isForgotten = groups.Unsaved != nil, groups.Forgotten != nil
 	}
 	w.unknown.report(w.log.Error, "a group's members are unknown", unknown)
 }

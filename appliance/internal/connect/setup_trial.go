@@ -49,6 +49,9 @@ func (k Connector) TryForSetup(ctx context.Context, path string, skips SetupSkip
 				return trial, fmt.Errorf("%w at %s: %w", ErrDirectoryTrial, server.Address, server.Err)
 			}
 		}
+		for _, warning := range people.WarnOfUnsetKind() {
+			trial.Warnings = append(trial.Warnings, warning.Error())
+		}
 	}
 	if skips.Mail {
 		settings.SMTP = nil

@@ -2,7 +2,9 @@ package directory
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"sync"
@@ -23,6 +25,7 @@ type groupMemory struct {
 	mu      sync.Mutex
 	unsaved sightings // replaces the file while that can't be written
 	saveErr error
+	loadErr error // stays after the file is replaced, because the earlier sightings are lost
 }
 
 // sightings has the last sighting of each group, by the NormalGroup with which a setting names it.
@@ -71,7 +74,8 @@ func (m *groupMemory) lastSighting(name string) sighting {
 	return m.load()[name]
 }
 
-// load reads the file each time, because PAM's processes share it. A damaged file counts as an empty one.
+// load reads the file each time, because PAM's processes share it. A damaged file counts as an empty one, and
+// checkLoaded reports it.
 func (m *groupMemory) load() sightings {
 	if m.unsaved != nil || m.path == "" {
 		return m.unsaved
@@ -79,10 +83,30 @@ func (m *groupMemory) load() sightings {
 
 	var saved sightings
 	content, err := textfile.ReadBytes(m.path, maxGroupsFileSize)
-	if err != nil || json.Unmarshal(content, &saved) != nil {
+	if err == nil {
+		err = json.Unmarshal(content, &saved)
+	}
+	if err == nil {
+		return saved
+	}
+
+	if !errors.Is(err, fs.ErrNotExist) {
+		m.loadErr = err
+	}
+	return nil
+}
+
+// checkLoaded returns an error if this process has ever found the file damaged or unreadable.
+func (m *groupMemory) checkLoaded() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if m.load(); m.loadErr == nil {
 		return nil
 	}
-	return saved
+	return fmt.Errorf("%s could not be read, so groups that were renamed or deleted earlier count as missing: %w. "+
+		"The connector starts a new record. Update any setting or rule whose group is reported as missing. %s",
+		m.path, m.loadErr, seeMissingGroup)
 }
 
 // addSightings stores them, and writes the file if they change it. A failure stops no sign-in: see checkSaved.

@@ -18,6 +18,7 @@ type GroupReport struct {
 	PartlyHidden []error // they restrict the people whom the directory can't rule out
 	NotChecked   []error // what LDAP doesn't reveal
 	Unsaved      error   // why GroupsFile can't be written
+	Forgotten    error   // why GroupsFile couldn't be read
 }
 
 var errBeyondLDAP = errors.New("not checked: whether the directory hides single members of a visible list, or has " +
@@ -56,7 +57,7 @@ func (d *Directory) CheckGroups(
 		}
 		return report.addExistingGroups(d, conn, existing, mayBeEmpty)
 	})
-	report.Unsaved = d.memory.checkSaved()
+	report.Unsaved, report.Forgotten = d.memory.checkSaved(), d.memory.checkLoaded()
 	return report, err
 }
 

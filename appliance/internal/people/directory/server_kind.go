@@ -62,6 +62,24 @@ func (d *Directory) detectTraits(conn *ldap.Conn) error {
 	return nil
 }
 
+// skippedChecks says what goes unnoticed at each product unless Config.Kind names it.
+var skippedChecks = map[Kind]string{
+	ActiveDirectory: "a global catalogue or an unreadable userAccountControl can let disabled and expired users in",
+	OpenLDAP:        "users can sign in despite shadowExpire and pwdReset",
+}
+
+// WarnOfUnsetKind returns a warning if the server is a known product that Config.Kind doesn't name. It asks no server,
+// so it returns none before the first connection.
+func (d *Directory) WarnOfUnsetKind() []error {
+	detected := d.config.traits().kind
+	if detected == d.config.Kind {
+		return nil
+	}
+
+	const text = `ldap: without kind, %s: set kind = %q, and keep filter. See "Server detection" in directory-names.md`
+	return []error{fmt.Errorf(text, skippedChecks[detected], detected)}
+}
+
 func kindOfRootEntry(root *ldap.Entry) Kind {
 	switch {
 	case slices.Contains(root.GetEqualFoldAttributeValues("supportedCapabilities"), activeDirectoryOID):
