@@ -21,6 +21,7 @@ func newAccountLinkCommand(o *connection) *cobra.Command {
 		Short: "Propose to link accounts to users in the directory",
 		Long: `Reads the list of strongroom connect directory list: a table with the columns account and person. Rows with a note are
 skipped. It needs --tenant, and the SSH key of an officer, or of an operator if the tenant isn't managed.
+The word retire in the column person links an account to nobody, so that the next directory sync suspends it.
 
 Each signer runs the same command with the same file. The first one opens the proposal, and the last one sends the list.
 The proposal shows the first 50 accounts, and a digest of the others.`,

@@ -3,6 +3,7 @@ package linking
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ import (
 
 // Columns are those of a list. Only the first two are needed, and the login is only for people.
 var Columns = []string{"account", "person", "replaces", "login", "note"}
+
+// retireWord, in the column person, links an account to nobody, so that the next directory sync suspends it.
+const retireWord = "retire"
 
 // maxListFile is enough for a million accounts.
 const maxListFile = 256 << 20
@@ -80,6 +84,10 @@ func parseLink(row text.Row) (machine.Link, error) {
 	link := machine.Link{
 		Account: removeApostrophe(row.Get("account")), Person: strings.ToLower(row.Get("person")), Replaces: strings.ToLower(row.Get("replaces")),
 	}
+	if link.Person == retireWord {
+		link.Person = deriveRetiredID(link.Account)
+	}
+
 	switch {
 	case row.Err != nil:
 		return link, row.Err
@@ -89,6 +97,12 @@ func parseLink(row text.Row) (machine.Link, error) {
 		return link, fmt.Errorf("person and replaces must be ids: up to %d letters, digits, dots, hyphens and underscores", account.MaxPersonID)
 	}
 	return link, nil
+}
+
+// deriveRetiredID returns an id that no directory has. It differs between accounts, and is the same for each signer.
+func deriveRetiredID(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("retired-%x", sum[:16])
 }
 
 // removeApostrophe undoes what keeps a spreadsheet from running a name as a formula.

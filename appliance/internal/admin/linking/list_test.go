@@ -31,3 +31,16 @@ func TestListIsRefusedForOneBadRow(t *testing.T) {
 		}
 	}
 }
+
+func TestListGivesEachRetiredAccountAnIDOfItsOwn(t *testing.T) {
+	list, err := parseList([]byte("account,person,replaces\nann,retire,\nben,Retire,\nold,retire,id-1\n"))
+	if err != nil || len(list.Links) != 3 || list.Replacing != 1 {
+		t.Fatalf("got %+v, %v", list, err)
+	}
+
+	// All signers must derive the same id, whatever their release.
+	want := machine.Link{Account: "ann", Person: "retired-49915e0d7d4b402e3017d010bc1c0e83"}
+	if list.Links[1] != want {
+		t.Errorf("got %+v, want %+v", list.Links[1], want)
+	}
+}

@@ -20,12 +20,14 @@ type Link struct {
 }
 
 const (
-	noteOlder     = "the account is older than the directory's entry, and may be a leaver's"
+	noteOlder     = "the account is older than the directory's entry, and may be a leaver's" + retireAdvice
 	noteOtherName = "the account has another of this person's names"
 	noteOtherID   = "the account has the id of somebody who isn't in the group, and is probably a leaver's"
 	noteNobody    = "nobody in the group has this name: with this id, the account is suspended"
 	noteTwoFirst  = "this person has two accounts: this row takes the id from the one that has it"
-	noteTwoSecond = "this person has two accounts: this row gives the id to the one under their login"
+	noteTwoSecond = "this person has two accounts: this row gives the id to the one under their login" + retireAdvice
+
+	retireAdvice = ". To suspend this account instead, clear only this note, and set person to retire"
 )
 
 // addLink adds a row to the list for the officers, unless its account is already listed.
