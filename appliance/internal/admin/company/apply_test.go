@@ -151,11 +151,18 @@ func TestPlanSaysWhenItCannotLookForLeavers(t *testing.T) {
 		}
 		return nil
 	}
-	s.mustRun(newFileWithout(), dryRun, unchecked)
+	plan := s.mustRun(newFileWithout(), dryRun, unchecked, "run --dry-run")
+	if !strings.Contains(strings.Join(plan.Access, "\n"), "may OPEN access for users who have left") {
+		t.Errorf("the plan's verdict on access is %q", plan.Access)
+	}
 
 	s.clearFaults()
 	s.suspendClient("enroller/directory-a")
 	s.mustRun(newFileWithout(), dryRun, unchecked+", because the synchronisation's client is suspended")
+
+	fewerPeople := newFileWithout()
+	fewerPeople.Accounts = "Staff"
+	s.mustRun(fewerPeople, dryRun, unchecked)
 }
 
 func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {

@@ -88,6 +88,9 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 	if i < 0 || syncs[i].lacksPassword() {
 		r.Say("not checked: whom the synchronisation will suspend, because it lacks its admission or a password")
 		a.mayOpenAccounts = true
+		if opens {
+			r.warnOfUncheckedLeavers(result, "the synchronisation lacks its admission or a password")
+		}
 		return nil
 	}
 
@@ -107,7 +110,7 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 			describePeople(accounts.Suspended)))
 	case accounts.IsMassDeparture:
 		confirm := r.confirmCommand(syncs[i], accounts)
-		r.Say("warning: so many people leave that the synchronisation will change nothing until you run: %s", confirm)
+		r.Say("warning: so many people leave that the synchronisation will suspend nobody until you run: %s", confirm)
 	case len(accounts.Suspended) > 0 && opens:
 		a.suspendsLeavers = syncs[i]
 		a.pauseSynchronisation(!p.isEmpty(), result)
@@ -122,16 +125,13 @@ func (a *Apply) guardUnconfirmedDepartures(ctx context.Context, result *Result) 
 	r, syncs := a.run, a.run.instances.of(syncPart)
 	i := slices.IndexFunc(syncs, r.hasServedKey)
 	if i < 0 {
-		if slices.ContainsFunc(syncs, func(in *instance) bool { return in.state.Config != "" }) {
-			r.Say("not checked: whether many leavers still have accounts, " +
-				"because the synchronisation's client is suspended or not admitted")
-		}
+		r.warnOfUncheckedLeavers(result, "the synchronisation's client is suspended or not admitted")
 		return
 	}
 
 	answer, err := r.send(ctx, syncs[i], request{Step: stepLookUp, LookUp: lookUp{PlansAccounts: true}})
 	if err != nil {
-		r.Say("not checked: whether many leavers still have accounts: %v", err)
+		r.warnOfUncheckedLeavers(result, fmt.Sprint("the dry run failed: ", err))
 		return
 	}
 
@@ -140,6 +140,20 @@ func (a *Apply) guardUnconfirmedDepartures(ctx context.Context, result *Result) 
 			"To suspend them first, run: %s", describePeople(accounts.Suspended), r.confirmCommand(syncs[i], accounts))
 		a.needDoor("leavers", result)
 	}
+}
+
+// warnOfUncheckedLeavers adds a warning to the plan's verdict on access, unless no synchronisation is installed yet.
+func (r *run) warnOfUncheckedLeavers(result *Result, cause string) {
+	syncs := r.instances.of(syncPart)
+	i := slices.IndexFunc(syncs, func(in *instance) bool { return in.state.Config != "" })
+	if i < 0 {
+		return
+	}
+
+	result.Access = append(result.Access,
+		"accounts: not checked: whether many leavers still have accounts, because "+cause,
+		"accounts: this may OPEN access for users who have left. To list them first, run: "+
+			r.connectorCommand(syncs[i], "run --dry-run"))
 }
 
 func (r *run) hasServedKey(in *instance) bool {
