@@ -436,7 +436,7 @@ groups:
         expr: strongroom_directory_troubles{kind="mass-departure"} > 0
         labels: {severity: critical}
         annotations:
-          summary: Many users seem to have left the directory's group, so directory sync changes nothing.
+          summary: Many users seem to have left the directory's group, so directory sync offboards nobody.
           runbook: List them with `strongroom connect directory run --dry-run`. If they have left, run `strongroom connect directory run --allow-departures {{ $value }}`.
       - alert: StrongroomPersonHasTwoAccounts
         expr: strongroom_directory_troubles{kind="two-accounts"} > 0

@@ -39,6 +39,26 @@ func synchroniseAndLink(r *reader) {
 	r.follow("block:sync-link", "1 of 1 linked")
 	r.expect(r.read("people.csv"), "cem", directory.ID("cem"))
 	r.run("strongroom connect directory list", "strongroom: 0 accounts")
+	synchroniseFromCron(r)
+}
+
+// synchroniseFromCron checks that single runs renew the key once a day, as the service does.
+func synchroniseFromCron(r *reader) {
+	const key = "/var/lib/strongroom-connect/directory/key.pem"
+	expectRenewal := func(flags, age string, want bool) {
+		r.t.Helper()
+		before := r.shell(r.adapt(fmt.Sprintf("touch -d '%s ago' %s; sha256sum %[2]s", age, key)))
+		r.run("strongroom connect directory run"+flags, "people")
+		if isRenewed := r.shell(r.adapt("sha256sum "+key)) != before; isRenewed != want {
+			r.t.Errorf("run%s renews a key that is %s old: %t", flags, age, isRenewed)
+		}
+	}
+	expectRenewal("", "2 days", true)
+	expectRenewal("", "2 hours", false)
+	expectRenewal(" --dry-run", "2 days", false)
+
+	r.shell(r.adapt("sed -i '1i renew = false' /etc/strongroom/directory.toml"))
+	expectRenewal("", "2 days", false)
 }
 
 // nameOfficers makes the tenant a managed one.

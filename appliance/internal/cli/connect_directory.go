@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/admin/linking"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/connect/dirsync"
+	"strongroom.internal/appliance/internal/node/datadir"
 )
 
 func newDirectoryCommand(t *term.Terminal) *cobra.Command {
@@ -18,13 +23,16 @@ func newDirectoryCommand(t *term.Terminal) *cobra.Command {
 	var dryRun bool
 	run := withSynchroniser(t, &cobra.Command{
 		Use: "run", Short: "Run the directory sync once, or show what would be done",
-		Long: `It can run beside the service. If more than ten users, and more than a tenth of all, seem to have left, it changes nothing, and
-exits with code 4. Then review them with --dry-run, and confirm their number with --allow-departures.`,
+		Long: `It can run beside the service, or from cron. It renews the connector's key when that is a day old.
+
+If more than ten users, and more than a tenth of all, seem to have left, it suspends nobody, and exits with code 4.
+Then review them with --dry-run, and confirm their number with --allow-departures.`,
 		Example: "  strongroom connect directory run --dry-run\n  strongroom connect directory run --allow-departures 300",
 	}, func(ctx context.Context, s *dirsync.Synchroniser) error {
 		if dryRun {
 			return printPlan(ctx, t, s)
 		}
+		renewKeyIfDue(ctx, s)
 		return synchroniseOnce(ctx, t, s, options)
 	})
 	run.Flags().BoolVar(&dryRun, "dry-run", false, "Print what would be done, and change nothing")
@@ -51,9 +59,34 @@ func withSynchroniser(t *term.Terminal, c *cobra.Command, work func(context.Cont
 			return err
 		}
 		defer closeAll()
+
+		if s.OwnKey != "" {
+			s.OwnKey.RenewWhenRefused(s.Cluster, func(err error) { finishKeyRenewal(s, err) })
+		}
 		return work(c.Context(), s)
 	}
 	return c
+}
+
+// renewKeyIfDue renews a key that is a day old, as the service does. Otherwise, one that only cron uses would expire.
+func renewKeyIfDue(ctx context.Context, s *dirsync.Synchroniser) {
+	if s.OwnKey == "" {
+		return
+	}
+
+	info, err := os.Stat(filepath.Join(string(s.OwnKey), client.KeyFile))
+	if err == nil && time.Since(info.ModTime()) >= 24*time.Hour {
+		_, err = s.OwnKey.Renew(ctx, s.Cluster)
+		finishKeyRenewal(s, err)
+	}
+}
+
+// finishKeyRenewal gives the files that root has written to the service's user. It only logs a failure, because the
+// present key may still work.
+func finishKeyRenewal(s *dirsync.Synchroniser, renewalErr error) {
+	if err := errors.Join(renewalErr, datadir.HandOverKey(s.OwnKey)); err != nil {
+		s.Log.Error("renewing the key of this connector", "folder", s.OwnKey, "error", err)
+	}
 }
 
 func synchroniseOnce(ctx context.Context, t *term.Terminal, s *dirsync.Synchroniser, options dirsync.Options) error {

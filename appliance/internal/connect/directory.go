@@ -113,6 +113,9 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 		return nil, 0, err
 	}
 	synchroniser.Cluster = s.cluster
+	if key := client.Folder(settings.Credentials); s.renewsKey(key) {
+		synchroniser.OwnKey = key
+	}
 	s.useDirectory(synchroniser.Directory)
 	s.watchGroups("group", directory.GivesRights, settings.Group)
 	if server := synchroniser.Mail; server != nil {

@@ -208,6 +208,15 @@ func TestDirectoryThatIsBrokenSuspendsNobody(t *testing.T) {
 	for _, name := range many {
 		d.Disable(name)
 	}
+	d.Add("newcomer")
+	d.AddMember("Staff", "newcomer")
+	smtp := rig.StartMailServer(t)
+	inviting := s.NewSynchroniser(settings + smtp.Table(smtp.SMTPS))
+	if report, err := inviting.Run(t.Context(), dirsync.Options{}); report == nil || report.Done[dirsync.Create] != 1 {
+		t.Fatalf("the newcomer gets no account during a mass departure: %v", err)
+	}
+	s.EnrolApp(smtp.Got(1, "newcomer@mail.example", "").Link())
+
 	expectAlert("a mass departure", settings, "mass-departure", len(many))
 	_, err := y.Run(t.Context(), dirsync.Options{AllowDepartures: len(many) - 1})
 	if _, isHeld := errors.AsType[dirsync.MassDepartureError](err); !isHeld || !strings.Contains(err.Error(), "--allow-departures 11") {

@@ -57,10 +57,6 @@ type Plan struct {
 	Uninvited   []string // they have no factor, and no mail reaches them
 }
 
-// IsMassDeparture reports whether more than ten people, and more than a tenth of all, seem to have left. A changed group or a
-// changed right of bind_dn is the more likely cause.
-func (p *Plan) IsMassDeparture() bool { return p.Departures > 10 && p.Departures*10 > p.Open }
-
 // planner has the input of a plan, and the plan as it grows.
 type planner struct {
 	Plan

@@ -177,3 +177,28 @@ func TestMassDepartureIsMoreThanTenAndMoreThanATenth(t *testing.T) {
 		}
 	}
 }
+
+func TestMassDepartureHoldsOnlyWhatIsInDoubt(t *testing.T) {
+	accounts := []wire.AccountRow{newAccount("ann", leftFor(40*day))} // its deletion is due
+	var otherGroup []directory.Person
+	for i := range 11 {
+		accounts = append(accounts, newAccount(fmt.Sprint("leaver", i)))
+		otherGroup = append(otherGroup, newPerson(fmt.Sprint("stranger", i)))
+	}
+	recreated := newPerson("Leaver1", func(p *directory.Person) { p.ID = "new-id" })
+
+	for name, x := range map[string]struct {
+		people []directory.Person
+		want   string
+	}{
+		"a newcomer":          {[]directory.Person{newPerson("ben")}, "[create] ben; mail 1 for ben"},
+		"a user who returns":  {[]directory.Person{newPerson("ann")}, "[resume] ann"},
+		"a rebuilt directory": {[]directory.Person{recreated}, ""},
+		"the wrong group":     {otherGroup, ""},
+	} {
+		plan := NewPlan(x.people, accounts, rules, now)
+		if plan.holdDepartures(); summarise(plan) != x.want {
+			t.Errorf("%s: got %q, want %q", name, summarise(plan), x.want)
+		}
+	}
+}

@@ -20,6 +20,7 @@ import (
 // Synchroniser keeps one tenant in step with one group.
 type Synchroniser struct {
 	Cluster   *client.Client // with the key of an enroller
+	OwnKey    client.Folder  // of Cluster; empty if this connector must not renew it
 	Directory *directory.Directory
 	Group     string         // empty: everybody whom the filter finds
 	Sender    letters.Sender // of invitations
@@ -43,14 +44,6 @@ type Report struct {
 	Done    map[Change]int
 	Refused int // steps that the cluster has refused
 	Mailed  int
-}
-
-// MassDepartureError says that a run has changed nothing, because too many people seem to have left.
-type MassDepartureError struct{ Departures, Open int }
-
-func (e MassDepartureError) Error() string {
-	return fmt.Sprintf("%d of %d people seem to have left, so nothing is changed. `strongroom connect directory run --dry-run` lists them. "+
-		"If they have left, run `strongroom connect directory run --allow-departures %[1]d`", e.Departures, e.Open)
 }
 
 // ErrMail marks a run that has made all its changes, and could not send its mails.
@@ -114,18 +107,21 @@ func (s *Synchroniser) Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	report := &Report{Plan: plan, Done: map[Change]int{}}
+
+	var failures []error
 	if plan.IsMassDeparture() && plan.Departures > o.AllowDepartures {
-		return report, MassDepartureError{plan.Departures, plan.Open}
+		plan.holdDepartures()
+		failures = append(failures, MassDepartureError{plan.Departures, plan.Open})
 	}
+
+	report := &Report{Plan: plan, Done: map[Change]int{}}
 	if err := s.takeSteps(ctx, report); err != nil {
-		return report, err
+		return report, errors.Join(append(failures, err)...)
 	}
 	for _, a := range plan.warned {
 		s.reportPasswordChange(ctx, a.Account, a.Person.ID)
 	}
 
-	var failures []error
 	if report.Refused > 0 {
 		failures = append(failures, fmt.Errorf("the cluster has refused changes to %d accounts, which the log names", report.Refused))
 	}

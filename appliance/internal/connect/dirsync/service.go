@@ -83,7 +83,7 @@ func (s *Service) record(report *Report, err error) {
 	}
 	held, isHeld := errors.AsType[MassDepartureError](err)
 	mailFails := errors.Is(err, ErrMail)
-	isInStep := err == nil || mailFails && report.Refused == 0
+	isInStep := err == nil || mailFails && report.Refused == 0 && !isHeld
 	s.troubles.WithLabelValues(kindRunFails).Set(oneIf(!isInStep && !isHeld))
 	if isInStep {
 		s.lastSuccess.SetToCurrentTime()
