@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -117,35 +116,15 @@ func TestEachAlertFires(t *testing.T) {
 		rig.Check(t, r.Chassis[1].Kill())
 		guess(alice, 8*time.Second)
 	}, "NoQuorum", "RequestsFail")
+
+	// Other faults take hours or need connectors. Their alerts are tested with given series of metrics.
+	ruleTests, err := os.ReadFile(monitoring + "/alerts_test.yml")
+	rig.Check(t, err)
 	for name := range p.silent {
-		if !slices.Contains(testedElsewhere, name) {
-			t.Errorf("the test has no fault for the alert %s", name)
+		if !regexp.MustCompile(`\bStrongroom` + name + `\b`).Match(ruleTests) {
+			t.Errorf("the alert %s has neither a fault in this test nor a case in alerts_test.yml", name)
 		}
 	}
-}
-
-var testedElsewhere = []string{
-	"NoNodeReady", "ClientExpired", "ClientsRefused", "CodesUndelivered", "ConnectorNotReady", "ConnectorDown", // TestEachStopIsSeen
-	"DiskFills", "AuthorityEnds", "ArchiveBehind", "WitnessFails", "ClockSteps", // they take hours or years: alerts_test.yml, TestTroubleRules
-	"NodeIsSafe",                                         // only an earlier release creates such a cluster
-	"RotationUnfinished",                                 // alerts_test.yml, TestClusterHealsAfterANodeWasStolen
-	"VerificationsSlow", "NodeRestarts", "ManyElections", // alerts_test.yml
-	"RecoveryFails", "RecoveryNotProved", "RecoveryAtRisk", // alerts_test.yml, TestScripts/drill
-	"MachineFault",    // alerts_test.yml, TestRackCuresNeedNoShell
-	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
-	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
-	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
-	"DirectoryServerDown",
-	// alerts_test.yml; appliance/tests/audit/retention_test.go sees their causes
-	"KeeperBehind", "DeletionStalled",
-	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
-	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "GroupOutdated",
-	// alerts_test.yml
-	"FileDamaged", "LogsDiffer", "BackupsDiffer", "RestoreConflict", "EpochsDiffer", "CertificateExpired", "KeeperCopy",
-	"LogoutsFail",
-	"ApplicationClosed", "ConnectorCertificateEnds", // alerts_test.yml
-	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
-	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
 }
 
 // prometheus watches a rack.
