@@ -77,7 +77,7 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 		decision.updateInheritedMethods(policy, prev, cmd)
 	}
 	if decision.Next != nil && prev != nil && policy.Level >= levelEachUseCounts {
-		decision.recordUse(prev, cmd)
+		decision.recordUse(policy, prev, cmd)
 	}
 
 	if decision.Next != nil {

@@ -6,10 +6,18 @@ import "slices"
 // of last use.
 const levelEachUseCounts = 7
 
+// levelDenialIsNoUse is the feature level from which denying a sign-in leaves the device's time of last use alone.
+// Otherwise, an attacker's attempts would make an unused account look active.
+const levelDenialIsNoUse = 8
+
 // recordUse updates the time of last use of the device, phone or recovery key that a command has accepted. That is done
 // here because many kinds of command accept these three. Each other kind of credential is accepted in only one place,
 // which records the use itself. d.Next must be set.
-func (d *Decision) recordUse(prev *State, cmd *Command) {
+func (d *Decision) recordUse(policy Policy, prev *State, cmd *Command) {
+	if cmd.Decide != nil && !cmd.Decide.Allow && policy.Level >= levelDenialIsNoUse {
+		return
+	}
+
 	next, id := d.Next, d.findUsedCredential(prev, cmd)
 	if id == RecoveryKeyID {
 		next.TwoStep.KeyUsed = next.Time

@@ -93,3 +93,16 @@ func TestUsesOfTwoStepVerificationCount(t *testing.T) {
 		t.Error("a new recovery key counts as used")
 	}
 }
+
+func TestDenialIsNotAUseOfTheDevice(t *testing.T) {
+	w := holder(t, "mac", "pad")
+	w.policy.Level = levelDenialIsNoUse
+	w.wantUse("", Done, w.begin("s1"))
+	w.wantUse("pad", Done, w.decide("s1", "pad", true))
+	w.wantUse("", Done, w.decide("s1", "mac", false))
+	w.wantUse("", Done, w.deny("s1", "mac", NotMe))
+
+	if seen := w.state.Find("mac").Presence.Seen; seen != w.now {
+		t.Errorf("the device was last seen at %d, want %d", seen, w.now)
+	}
+}
