@@ -39,7 +39,7 @@ func (s *State) CorrectClock(correction ClockCorrection) *State {
 func (s *State) endShortLivedProofs(now Time) {
 	s.EndedProofs.All++
 	s.SignIns, s.Access.Grants = nil, nil
-	s.Tickets.Forgotten, s.Tickets.ForgottenLongLived = now, now
+	s.Tickets.correctClock(now)
 
 	if s.Pass.Added > now {
 		s.Pass = Pass{}

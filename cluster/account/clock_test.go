@@ -3,6 +3,8 @@ package account
 import (
 	"bytes"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 // setClocksBack corrects the clocks, and checks that the adjusted state is valid and the stored one is untouched.
@@ -123,5 +125,73 @@ func TestClockCorrectionProlongsNothingThatWasIssuedDuringTheError(t *testing.T)
 	}
 	if added := next.Credentials[0].Added; added <= next.Access.Recovery.Started || added > start+second {
 		t.Errorf("the credential is dated %d, want just after the recovery's start, %d", added, start)
+	}
+}
+
+// The front-end shares the nodes' wrong time, so the real time later passes the dates of its tickets.
+func TestClockCorrectionsLetEachTicketWorkExactlyOnce(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		w := ann(t, "app")
+		w.policy.Level = 8
+		var used []Ticket
+
+		for id := range 20 {
+			step := rapid.SampledFrom([]Time{hour, 2 * hour, 26 * hour}).Draw(rt, "step")
+			if rapid.Bool().Draw(rt, "back") || w.now > start+clockError {
+				w.setClocksBack(min(step, w.now-start) + minute)
+				step = minute
+			}
+			w.now += step
+
+			for _, ticket := range used {
+				replay := w.command()
+				replay.Spend = &Spend{Ticket: ticket}
+				if Apply(w.policy, w.state, replay).Result.Outcome == Done {
+					rt.Fatalf("the ticket %q works twice", ticket.ID)
+				}
+			}
+
+			fresh := w.spend(id, w.now, "", false)
+			fresh.Spend.Ticket.LongLived = rapid.Bool().Draw(rt, "long-lived")
+			w.want(Done, fresh)
+			used = append(used, fresh.Spend.Ticket)
+		}
+	})
+}
+
+func TestClockCorrectionEndsAFullListOfTickets(t *testing.T) {
+	const count, wrongTime = 2 * MaxTickets, start + clockError
+	w := ann(t, "app")
+	w.policy.Level = 8
+	w.now = wrongTime
+	for id := range count {
+		w.want(Done, w.spend(id, wrongTime+Time(id), "browser", true))
+	}
+	w.setClocksBack(clockError)
+
+	// New tickets have room, and don't displace the record of the old ones.
+	for id := count; id < 3*count; id++ {
+		w.now += minute
+		w.want(Done, w.spend(id, w.now, "browser", true))
+		w.want(Done, w.spend(id, w.now, "browser", false))
+	}
+
+	w.now = wrongTime
+	for id := range count {
+		w.want(Expired, w.spend(id, wrongTime+Time(id), "browser", false))
+	}
+}
+
+func TestDroppedTicketsAreRecordedFromTheirLevelOnAndForAWeek(t *testing.T) {
+	for level, want := range map[uint32]int{levelDroppedTickets - 1: 0, levelDroppedTickets: 7} {
+		w := ann(t, "app")
+		w.policy.Level = level
+		for id := range 10 {
+			w.now += day
+			w.want(Done, w.spend(id, w.now, "", false))
+		}
+		if got := len(w.state.Tickets.Dropped); got != want {
+			t.Errorf("level %d records %d tickets, want %d", level, got, want)
+		}
 	}
 }

@@ -127,7 +127,8 @@ func appendState(b []byte, v *State) []byte {
 	}
 	if v.Tickets.List != nil ||
 		v.Tickets.Forgotten != 0 ||
-		v.Tickets.ForgottenLongLived != 0 {
+		v.Tickets.ForgottenLongLived != 0 ||
+		v.Tickets.Dropped != nil {
 		b = appendTickets(m.Key(b, 34), &v.Tickets)
 	}
 	if v.Passkeys.List != nil ||
@@ -1580,6 +1581,9 @@ func appendTickets(b []byte, v *Tickets) []byte {
 	if v.ForgottenLongLived != 0 {
 		b = fastcbor.AppendInt(m.Key(b, 3), &v.ForgottenLongLived)
 	}
+	if len(v.Dropped) > 0 {
+		b = fastcbor.AppendSlice(m.Key(b, 4), &v.Dropped, func(b []byte, e *uint64) []byte { return fastcbor.AppendUint(b, e) })
+	}
 	return m.End(b)
 }
 
@@ -1592,6 +1596,8 @@ func readTickets(r *fastcbor.Reader, v *Tickets) {
 			fastcbor.ReadInt(r, &v.Forgotten)
 		case 3:
 			fastcbor.ReadInt(r, &v.ForgottenLongLived)
+		case 4:
+			fastcbor.ReadSlice(r, &v.Dropped, func(r *fastcbor.Reader, e *uint64) { fastcbor.ReadUint(r, e) })
 		default:
 			r.GiveUp()
 		}

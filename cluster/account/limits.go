@@ -118,6 +118,10 @@ const (
 	// LongTicketLife is the lifetime of a long-lived ticket. It outlasts a session of a day, so that the cluster
 	// remembers its logout.
 	LongTicketLife Time = 25 * 60 * 60 * 1000
+	// maxDroppedTickets and keepDroppedTickets bound the used tickets that stay used after a clock correction, by their
+	// number and their age in milliseconds.
+	maxDroppedTickets       = 2 * MaxTickets
+	keepDroppedTickets Time = 7 * 24 * 60 * 60 * 1000
 
 	// TellFor is for how long a text message about a change, such as a removed phone, is worth delivering, in
 	// milliseconds: a gateway may be down for a night.

@@ -38,19 +38,24 @@ type Tickets struct {
 	List               []Ticket `cbor:"1,keyasint,omitempty"` // by Issued
 	Forgotten          Time     `cbor:"2,keyasint,omitempty"`
 	ForgottenLongLived Time     `cbor:"3,keyasint,omitempty"`
+
+	// Dropped has the sorted fingerprints of the newest tickets that have left the list: see recordDropped.
+	Dropped []uint64 `cbor:"4,keyasint,omitempty"`
 }
 
-// mayHaveForgotten reports whether a single-use ticket is so old that the record of its use may have been dropped from
-// the list.
+// mayHaveForgotten reports whether a single-use ticket was dropped from the list, or is so old that it may have been.
 func (t Tickets) mayHaveForgotten(ticket Ticket) bool {
+	if slices.Contains(t.Dropped, ticket.fingerprint()) {
+		return true
+	}
 	if ticket.LongLived {
 		return ticket.Issued <= t.ForgottenLongLived
 	}
 	return ticket.Issued <= t.Forgotten
 }
 
-// forgetOverflow drops a ticket from a list that has one too many.
-func (t *Tickets) forgetOverflow() {
+// forgetOverflow drops a ticket from a list that has one too many, and returns what it has dropped.
+func (t *Tickets) forgetOverflow() (dropped []Ticket) {
 	longLived := 0
 	for _, ticket := range t.List {
 		if ticket.LongLived {
@@ -62,17 +67,21 @@ func (t *Tickets) forgetOverflow() {
 	case longLived > MaxLongTickets:
 		i := slices.IndexFunc(t.List, func(old Ticket) bool { return old.LongLived })
 		t.ForgottenLongLived = max(t.ForgottenLongLived, t.List[i].Issued)
+		dropped = append(dropped, t.List[i])
 		t.List = slices.Delete(t.List, i, i+1)
 	case len(t.List) > MaxTickets:
 		i := slices.IndexFunc(t.List, func(old Ticket) bool { return !old.LongLived })
 		t.Forgotten = max(t.Forgotten, t.List[i].Issued)
+		dropped = append(dropped, t.List[i])
 		t.List = slices.Delete(t.List, i, i+1)
 	}
+	return dropped
 }
 
 func (t *Tickets) validate(v *validation) {
 	v.check(len(t.List) <= MaxTickets && t.Forgotten >= 0 && t.Forgotten <= MaxTime, "tickets", "out of bounds")
 	v.check(t.ForgottenLongLived >= 0 && t.ForgottenLongLived <= MaxTime, "tickets", "out of bounds")
+	v.check(len(t.Dropped) <= maxDroppedTickets, "tickets", "too many are recorded as dropped")
 	for i := range t.List {
 		t.List[i].validate(v)
 	}
@@ -102,7 +111,7 @@ func (q *Spend) fingerprint() (kind uint8, about uint64) {
 
 func (*Spend) decidesAnyName() {}
 
-func (q *Spend) decide(_ Policy, prev *State, cmd *Command) Decision {
+func (q *Spend) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
@@ -127,6 +136,10 @@ func (q *Spend) decide(_ Policy, prev *State, cmd *Command) Decision {
 	}
 	slices.SortStableFunc(list, func(x, y Ticket) int { return cmp.Compare(x.Issued, y.Issued) })
 	next.Tickets.List = list
-	next.Tickets.forgetOverflow()
+	dropped := next.Tickets.forgetOverflow()
+	if policy.Level >= levelDroppedTickets {
+		expired := copyWithout(prev.Tickets.List, func(old Ticket) bool { return !old.hasExpired(next.Time) })
+		next.Tickets.recordDropped(append(dropped, expired...), next.Time)
+	}
 	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }

@@ -40,7 +40,10 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.WrongTexts = slices.Repeat([]WrongText{{zeros(RepeatSize), Wrong, 1 << 40, 1 << 31}}, MaxWrongTexts)
 	s.BackupCodes = BackupCodes{slices.Repeat([][]byte{zeros(MACSize)}, BackupCodesInSet), at, at, 1 << 31}
 	s.KeyVersions.Tokens = slices.Repeat([]FormerToken{{zeros(32), 1 << 31}}, MaxPasskeys+7) // all veto links, the way back, two grants
-	s.Tickets = Tickets{slices.Repeat([]Ticket{{zeros(TicketSize), at, zeros(TicketSize), true}}, MaxTickets), at, at}
+	s.Tickets = Tickets{
+		slices.Repeat([]Ticket{{zeros(TicketSize), at, zeros(TicketSize), true}}, MaxTickets), at, at,
+		slices.Repeat([]uint64{1 << 63}, maxDroppedTickets),
+	}
 	s.Passkeys.List = slices.Repeat([]Passkey{{
 		id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63, at, true, userNotVerified,
 	}}, MaxPasskeys)
