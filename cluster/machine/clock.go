@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"strongroom.internal/cluster/account"
@@ -11,8 +12,7 @@ import (
 
 // Times in the state don't run backwards. Otherwise, a leader could date commands back to skip a wait. But if all clocks
 // were ahead and are corrected, everything would stand still until they caught up. So each node whose clock is behind
-// the state signs that, and a majority sets the state's time back. Only the log, and the expiry of approvals, keep the
-// later time.
+// the state signs that, and a majority sets the state's time back. Only the log keeps the later time.
 
 // LevelClockCorrections is the feature level from which a node may propose CorrectClock.
 const LevelClockCorrections = 8
@@ -58,9 +58,9 @@ func (c *Clock) correctAccount(state *account.State) *account.State {
 	return state
 }
 
-// ApprovalTime returns the time by which proposals and approvals are dated and expire. After a clock correction it
-// stands still, like the log's time, so that an expired approval never becomes valid again.
-func (s State) ApprovalTime(now account.Time) (account.Time, error) {
+// EntryTime returns the time that a new log entry states. After a clock correction, it stands still until the clocks
+// have caught up.
+func (s State) EntryTime(now account.Time) (account.Time, error) {
 	clock, err := s.Clock()
 	return max(now, clock.latestWrongTime()), err
 }
@@ -143,6 +143,9 @@ func (q *CorrectClock) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, err
 	if err != nil {
 		return Applied{}, err
 	}
+	if err := backdateApprovals(tx, clock.Pending); err != nil {
+		return Applied{}, err
+	}
 	correction := clock.finishPending()
 	intent.Time = account.Time(correction.To) // so the next checkpoint is due
 	tx.Set([]byte(intentRecord), Encode(intent))
@@ -153,6 +156,43 @@ func (q *CorrectClock) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, err
 		Outcome: account.Done.String(), Detail: correction.String(),
 	}
 	return Applied{Entries: []*audit.Entry{entry}}, nil
+}
+
+// backdateApprovals moves the expiry of proposals and of permissions to join back with the clocks. So each keeps the
+// time that it had left, and an expired one stays expired.
+func backdateApprovals(tx Tx, correction audit.ClockCorrection) error {
+	now, step := account.Time(correction.To), account.Time(correction.From-correction.To)
+	proposals, err := State{tx}.Proposals()
+	if err != nil {
+		return err
+	}
+	tokens := map[string]token{}
+	if err := scanRecords(tx, tokenPrefix, func(hash string, stored token) { tokens[hash] = stored }); err != nil {
+		return err
+	}
+
+	for _, proposal := range proposals {
+		if proposal.Expiry() <= now {
+			continue
+		}
+		proposal.Shortened += step
+		if approval := proposal.Act.ApproveNode; approval != nil {
+			approval.Until -= step // it isn't signed
+		}
+
+		// Closed proposals must sort before new ones. An open one keeps its date, from which a help desk derives links.
+		if !proposal.Open(now) {
+			proposal.Opened, proposal.Ended = min(proposal.Opened, now), min(proposal.Ended, now)
+		}
+		tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))
+	}
+
+	for _, hash := range slices.Sorted(maps.Keys(tokens)) {
+		if expires := tokens[hash].Expires; expires >= now {
+			tx.Set([]byte(tokenPrefix+hash), Encode(token{Expires: expires - step}))
+		}
+	}
+	return nil
 }
 
 // agreesWith reports whether a vote is about the present state, and its command isn't dated before the signed time.

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"crypto/ed25519"
+	"maps"
 	"testing"
 
 	"strongroom.internal/cluster/account"
@@ -54,21 +55,97 @@ func TestClockCorrectionNeedsAMajority(t *testing.T) {
 	}
 }
 
-func TestClockCorrectionRevivesNoProposal(t *testing.T) {
-	m, operators := founded(t)
-	expired := m.propose(t, "expired", sevenDays)
-	const ahead = 3 * dayLength
-	m.Set([]byte("time"), Encode(ahead))
-	m.Set([]byte(clockRecord), Encode(Clock{Count: 1, Corrections: []audit.ClockCorrection{{From: int64(ahead)}}}))
-	if got := m.approve(t, operators, "alice", expired); got != account.Ended {
-		t.Errorf("approving the expired proposal: %v", got)
+// setClocksBack has a node, which is the only voter, correct the state's time.
+func (m memory) setClocksBack(t *testing.T, from, to account.Time) {
+	t.Helper()
+	voter := replicas(t, 1)[0]
+	m[memberPrefix+voter.id] = voter.memory[memberPrefix+voter.id]
+	m[clusterRecord] = voter.memory[clusterRecord]
+	m[intentRecord] = Encode(Intent{Time: from})
+	m["time"] = Encode(max(m.LogHead().Time, int64(from)))
+
+	vote := must(State{m}.FindClockError(voter.id, to, account.Time(m.LogHead().Time)))
+	vote.Signature = ed25519.Sign(voter.key, vote.Text("d.test"))
+	cmd := LogCommand{Time: to, Node: voter.id, CorrectClock: vote}
+	if applied, err := new(Machine).Apply(m, cmd.Encode()); err != nil || len(applied.Entries) != 1 {
+		t.Fatalf("correcting the clocks: %+v, %v", applied, err)
+	}
+}
+
+func TestClockCorrectionNeitherRevivesNorProlongsProposals(t *testing.T) {
+	const hour = dayLength / 24
+	m, operators := foundedAtLevel(t, LevelClockCorrections)
+	propose := func(name string, now account.Time) {
+		t.Helper()
+		q := &Propose{ID: idOf(name), By: "alice", Until: now + dayLength, Act: sevenDays}
+		if got := m.apply(t, Command{Time: now, Propose: q}); got != account.Done {
+			t.Fatalf("proposing %q: %v", name, got)
+		}
+	}
+	isApprovable := func(name string, now account.Time) bool {
+		trial := maps.Clone(m)
+		proposal, _, _ := State{m}.Proposal(idOf(name))
+		for _, operator := range []string{"alice", "bob"} {
+			vote := &Decide{ID: proposal.ID, Operator: operator, Approve: true}
+			vote.Signature = operators.sign(t, operator, ActNamespace, proposal.Text)
+			trial.apply(t, Command{Time: now, Decide: vote})
+		}
+		return trial.keepDays(t) == 7
+	}
+	expectExpiry := func(name string, at account.Time) {
+		t.Helper()
+		if before, after := isApprovable(name, at-1), isApprovable(name, at); !before || after {
+			t.Errorf("%q can be approved before its expiry: %v, and after it: %v", name, before, after)
+		}
 	}
 
-	m.apply(t, Command{Propose: &Propose{ID: idOf("new"), By: "alice", Until: ahead + dayLength, Act: sevenDays}})
-	fresh, _, _ := State{m}.Proposal(idOf("new"))
-	m.approve(t, operators, "alice", fresh)
-	if got := m.approve(t, operators, "bob", fresh); got != account.Done || m.keepDays(t) != 7 {
-		t.Errorf("approving a new proposal: %v", got)
+	propose("expired", testTime)
+	propose("open", wrongTime-hour)
+	m.setClocksBack(t, wrongTime, testTime)
+	if isApprovable("expired", testTime) || isApprovable("expired", testTime-7*dayLength) {
+		t.Error("an expired proposal can be approved")
+	}
+	expectExpiry("open", testTime+23*hour)
+
+	propose("new", testTime)
+	expectExpiry("new", testTime+24*hour)
+	if proposal, _, _ := (State{m}).Proposal(idOf("new")); proposal.Opened != testTime {
+		t.Errorf("the new proposal is dated %d, want %d", proposal.Opened, testTime)
+	}
+
+	m.setClocksBack(t, testTime+2*hour, testTime)
+	expectExpiry("open", testTime+21*hour)
+	expectExpiry("new", testTime+22*hour)
+}
+
+func TestClockCorrectionNeitherRevivesNorProlongsPermissionsToJoin(t *testing.T) {
+	m, operators := foundedAtLevel(t, LevelClockCorrections)
+	expired, valid := [32]byte{1}, [32]byte{2}
+	m[tokenKey(expired)] = Encode(token{Expires: wrongTime - 1})
+	m[tokenKey(valid)] = Encode(token{Expires: wrongTime + dayLength})
+
+	// A third one is proposed during the error, and approved after it.
+	approval := &ApproveNode{Member: Member{ID: "n9"}, Until: wrongTime + dayLength}
+	q := &Propose{ID: idOf("n9"), By: "alice", Until: approval.Until, Act: Command{ApproveNode: approval}}
+	m.apply(t, Command{Time: wrongTime, Propose: q})
+	m.setClocksBack(t, wrongTime, testTime)
+	proposal, _, _ := State{m}.Proposal(q.ID)
+	m.approve(t, operators, "alice", proposal)
+	m.approve(t, operators, "bob", proposal)
+	if order, found, _ := (State{m}).readOrder("node/n9"); !found || order.Shortened != 0 {
+		t.Errorf("the order is missing, or has a field that older safes don't know: %+v", order)
+	}
+
+	canJoin := func(hash [32]byte, now account.Time) bool {
+		return must(State{m}.Admittable(hash, "n9", now)) == account.Done
+	}
+	if canJoin(expired, testTime) {
+		t.Error("an expired permission works again")
+	}
+	for _, hash := range [][32]byte{valid, JoinHash(approval.Member, nil)} {
+		if !canJoin(hash, testTime+dayLength) || canJoin(hash, testTime+dayLength+1) {
+			t.Errorf("the permission %x had one day left, but doesn't last one day", hash)
+		}
 	}
 }
 

@@ -53,10 +53,6 @@ func tokenKey(hash [sha256.Size]byte) string { return tokenPrefix + hex.EncodeTo
 // Admittable checks whether the permission to join that has this hash lets a node join under an id. It returns Done if
 // so, NotFound if the permission is unknown, used or expired, and Exists if the id was used before.
 func (s State) Admittable(hash [sha256.Size]byte, id string, now account.Time) (account.Outcome, error) {
-	now, err := s.ApprovalTime(now)
-	if err != nil {
-		return account.NotFound, err
-	}
 	stored, found, err := readRecord[token](s, tokenKey(hash))
 	if err != nil || !found || now > stored.Expires {
 		return account.NotFound, err

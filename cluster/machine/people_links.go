@@ -191,12 +191,8 @@ func (q *ContinueLinks) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil || !found || proposal.NextLinks() != q.Part.Digest() {
 		return refused, err
 	}
-	approvalTime, err := state.ApprovalTime(now)
-	if err != nil {
-		return refused, err
-	}
 	deciders, _, err := state.Deciders(&proposal.Act)
-	if err != nil || approvalTime >= proposal.Until || deciders.Number != proposal.Roster {
+	if err != nil || now >= proposal.Expiry() || deciders.Number != proposal.Roster {
 		refused.outcome = account.Ended
 		return refused, err
 	}

@@ -36,6 +36,9 @@ type Proposal struct {
 	// Passkeys has the fingerprint of each passkey that has ever approved it, with the generation of its proofs at that time.
 	Passkeys    map[string]string `cbor:"16,keyasint,omitempty"`
 	RequestedBy string            `cbor:"17,keyasint,omitempty"` // Propose.RequestedBy
+
+	// Shortened is by how much clock corrections have moved its expiry before Until, which is signed and can't change.
+	Shortened account.Time `cbor:"18,keyasint,omitempty"`
 }
 
 // Outcomes of proposals whose act isn't carried out.
@@ -183,13 +186,9 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return result, err
 	}
-	approvalTime, err := state.ApprovalTime(now)
-	if err != nil {
-		return result, err
-	}
 	isHelpdesk, err := q.isAllowedForHelpdesk(state)
 	if err != nil || !found || !isAct || !proposalIDPattern.MatchString(q.ID) ||
-		q.Until <= approvalTime || q.Until > approvalTime+MaxProposalLife ||
+		q.Until <= now || q.Until > now+MaxProposalLife ||
 		roster.Operator(q.By) == nil && !isHelpdesk || q.Act.check() != nil {
 		result.subject = ""
 		return result, err
@@ -211,7 +210,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	}
 
 	proposal := Proposal{
-		ID: q.ID, By: q.By, Node: q.Node, Opened: approvalTime, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy,
+		ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy,
 	}
 	proposal.Roster, proposal.Needed = roster.Number, roster.Approvals
 	if restricting, ok := act.(restrictingAct); ok {
@@ -240,7 +239,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 		return result, nil
 	}
 
-	gone := proposalsToEvict(all, &proposal, approvalTime)
+	gone := proposalsToEvict(all, &proposal, now)
 	result.outcome = account.Done
 	result.write = func() {
 		for _, other := range gone {
@@ -268,7 +267,7 @@ func proposalsToEvict(all []Proposal, next *Proposal, now account.Time) (gone []
 		if same {
 			own++
 		}
-		if !proposal.Open(now) && max(proposal.Ended, proposal.Until) < now-keepProposals ||
+		if !proposal.Open(now) && max(proposal.Ended, proposal.Expiry()) < now-keepProposals ||
 			same && own > next.places() {
 			gone = append(gone, proposal)
 		}
@@ -284,7 +283,10 @@ func boolToInt(b bool) int {
 }
 
 // Open says whether operators can still decide.
-func (p *Proposal) Open(now account.Time) bool { return p.Outcome == "" && now < p.Until }
+func (p *Proposal) Open(now account.Time) bool { return p.Outcome == "" && now < p.Expiry() }
+
+// Expiry returns the time at which the proposal expires.
+func (p *Proposal) Expiry() account.Time { return p.Until - p.Shortened }
 
 // Decide is an operator's or officer's signed vote on a proposal. The approval that completes the quorum also carries
 // out the act.
@@ -315,16 +317,12 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return result, err
 	}
-	approvalTime, err := state.ApprovalTime(now)
-	if err != nil {
-		return result, err
-	}
 
 	operator := roster.Operator(q.Operator)
 	switch {
 	case !found:
 		result.outcome = account.NotFound
-	case !proposal.Open(approvalTime) || proposal.Roster != roster.Number:
+	case !proposal.Open(now) || proposal.Roster != roster.Number:
 		result.outcome = account.Ended
 	case operator == nil:
 		result.outcome = account.NotEligible
@@ -365,13 +363,13 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 				return result, err
 			}
 		}
-		proposal.Outcome, proposal.Ended, result.outcome = done.outcome.String(), approvalTime, done.outcome
+		proposal.Outcome, proposal.Ended, result.outcome = done.outcome.String(), now, done.outcome
 		result.detail += fmt.Sprintf("; approved by %q", proposal.Yes)
 		result.moreEntries, result.accounts = append([]entryDraft{done.entryDraft}, done.moreEntries...), done.accounts
 	case q.Withdraw:
-		proposal.Outcome, proposal.Ended = Withdrawn, approvalTime
+		proposal.Outcome, proposal.Ended = Withdrawn, now
 	case approvers.CountApprovers(&proposal.Act, proposal.No) < proposal.Needed:
-		proposal.Outcome, proposal.Ended = Rejected, approvalTime
+		proposal.Outcome, proposal.Ended = Rejected, now
 	}
 
 	uptime, hasTimestamps, err := readRecord[Uptime](state, uptimeRecord)
@@ -385,11 +383,13 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 		if done.write != nil {
 			done.write()
 			if act, ok := proposal.Act.kind().(orderedAct); ok {
-				tx.Set([]byte(orderPrefix+act.orderName(proposal.Roster)), Encode(proposal))
+				order := proposal
+				order.Shortened = 0 // a safe of an earlier release can't decode it
+				tx.Set([]byte(orderPrefix+act.orderName(proposal.Roster)), Encode(order))
 			}
 		}
 		for _, other := range over {
-			other.Outcome, other.Ended = account.Conflict.String(), approvalTime
+			other.Outcome, other.Ended = account.Conflict.String(), now
 			tx.Set([]byte(proposalPrefix+other.ID), Encode(other))
 		}
 		tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))

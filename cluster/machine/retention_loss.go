@@ -76,7 +76,7 @@ func (q *KeepCopiesFrom) decide(tx Tx, now account.Time) (decision, error) {
 	}, outcome: account.RefusedByPolicy}
 	isKnown, errLevel := State{tx}.AtLeast(LevelCopyReports)
 	deletion, _, errDeletion := State{tx}.Deletion()
-	logTime, errTime := State{tx}.ApprovalTime(now) // entries keep the later time after a clock correction
+	logTime, errTime := State{tx}.EntryTime(now)
 	if err := errors.Join(errLevel, errDeletion, errTime); err != nil || !isKnown || q.IsTooLate(logTime) {
 		return result, err
 	}

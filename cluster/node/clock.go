@@ -73,8 +73,8 @@ func (n *Node) findStartOfClockError(ctx context.Context, correction audit.Clock
 	return min(since, correction.To)
 }
 
-// ApprovalTime returns the time by which proposals are dated and expire: see machine.State.ApprovalTime.
-func (n *Node) ApprovalTime() account.Time {
-	now, _ := n.newestState().ApprovalTime(n.Time()) // the state machine reads the record too, and decides
+// EntryTime returns the time that a new log entry states: see machine.State.EntryTime.
+func (n *Node) EntryTime() account.Time {
+	now, _ := n.newestState().EntryTime(n.Time()) // the state machine reads the record too, and decides
 	return now
 }

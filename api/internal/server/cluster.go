@@ -156,7 +156,7 @@ func (a *API) admitNode(ctx context.Context, c *call, r *wire.JoinRequest) (*wir
 		return nil, err
 	}
 
-	until := account.Time(node.Moment(a.node.ApprovalTime()).Add(proposalLife).UnixMilli())
+	until := account.Time(node.Moment(a.node.Time()).Add(proposalLife).UnixMilli())
 	return a.proposeToOperators(ctx, c, machine.Command{ApproveNode: &machine.ApproveNode{
 		Member: request.Member(), Transport: r.TransportKey, Until: until, Boot: r.BootProof, Labels: labels,
 	}})

@@ -51,7 +51,7 @@ func (a *API) openProposal(ctx context.Context, c *call, by string, act machine.
 	if err != nil {
 		return nil, err
 	}
-	until := account.Time(node.Moment(a.node.ApprovalTime()).Add(proposalLife).Truncate(time.Second).UnixMilli())
+	until := account.Time(node.Moment(a.node.Time()).Add(proposalLife).Truncate(time.Second).UnixMilli())
 	_, err = a.commitClusterCommand(ctx, c, machine.Command{Propose: &machine.Propose{
 		ID: id, Until: until, Act: act, By: by, Node: a.node.NodeID, RequestedBy: c.onBehalfOf,
 	}})
@@ -129,7 +129,7 @@ func (a *API) readWireProposal(ctx context.Context, c *call, id string) (*wire.P
 func (a *API) wireProposal(p *machine.Proposal, r *machine.Roster) *wire.Proposal {
 	w := &wire.Proposal{
 		ID: p.ID, Text: p.Text, RejectionText: p.RejectionText(), ProposedBy: p.By, OpenedAt: node.Moment(p.Opened),
-		ExpiresAt: node.Moment(p.Until), Needed: p.Needed, ApprovedBy: p.Yes, RejectedBy: p.No,
+		ExpiresAt: node.Moment(p.Expiry()), Needed: p.Needed, ApprovedBy: p.Yes, RejectedBy: p.No,
 		RequestedBy: p.RequestedBy, Resets: wireResets(p.Act.ResetAccounts),
 	}
 	for _, name := range p.Yes {
@@ -148,7 +148,7 @@ func (a *API) wireProposal(p *machine.Proposal, r *machine.Roster) *wire.Proposa
 		w.State = p.Outcome
 	case p.Outcome != "":
 		w.State, w.Outcome = "failed", p.Outcome
-	case !p.Open(a.node.ApprovalTime()) || p.Roster != r.Number:
+	case !p.Open(a.node.Time()) || p.Roster != r.Number:
 		w.State = "expired"
 	default:
 		w.State = "open"

@@ -96,7 +96,7 @@ func (a *API) findKeeper(ctx context.Context, matches func(machine.KeeperStatus)
 func (a *API) putLogCopyRetention(ctx context.Context, c *call, r *wire.LogCopyRetention) (*wire.Proposal, error) {
 	day, err := time.Parse(time.DateOnly, r.KeepFrom)
 	act := &machine.KeepCopiesFrom{Day: account.Time(day.UnixMilli())}
-	if err != nil || act.Day < 0 || act.IsTooLate(a.node.ApprovalTime()) {
+	if err != nil || act.Day < 0 || act.IsTooLate(a.node.EntryTime()) {
 		return nil, invalidField("keep_from", "must be a day such as 2026-04-01, and no later than tomorrow")
 	}
 	if err := a.node.NeedLevel(ctx, machine.LevelCopyReports); err != nil {
