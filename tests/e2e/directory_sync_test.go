@@ -56,7 +56,7 @@ func TestATenantOfRelease16GetsItsDirectoryIDsByOneProposal(t *testing.T) {
 		rig.Check(t, err)
 	}
 	rig.Shell(t, dir, fmt.Sprintf("for i in $(seq 0 %d); do echo p$i,left-$i,,,; done >>people.csv", more-1))
-	link(operators[0], "more accounts: ", "nothing is linked yet")
+	link(operators[0], "more accounts: ", "nobody is notified", "nothing is linked yet")
 	link(operators[1], fmt.Sprintf("%d of %[1]d linked", len(people)+more))
 	proposals, err := o.rack.Operator.GetProposals(o.ctx)
 	rig.Check(t, err)

@@ -96,6 +96,9 @@ difference first, add --dry-run.`,
 			for _, change := range changes {
 				o.Say("%s", change)
 			}
+			for _, warning := range policyfile.Warnings(next) {
+				o.Say("warning: %s", warning)
+			}
 			if len(changes) == 0 {
 				o.Say("the policy is like that already")
 				return next, nil

@@ -157,6 +157,10 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 	if strings.Contains(p.Text, "\nkeep_days: 0 -> ") { // which reads as if more were kept
 		o.Say("0 days means forever. This proposal lets nodes delete old entries of the log")
 	}
+	if strings.Contains(p.Text, "\nact: link-accounts\n") {
+		o.Say("warning: each account becomes the second factor of its linked user immediately, and nobody is " +
+			"notified. Sign only if you have checked that each account belongs to that user")
+	}
 	if strings.Contains(p.Text, "\nact: link-accounts\n") && !strings.HasSuffix(p.Text, "\nmore accounts: 0\n") {
 		o.Say("the digest stands for the rest of a list. Sign only through `strongroom account link --file`, which compares it with your copy")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/cluster/machine"
 )
@@ -95,6 +96,8 @@ func (p *plan) planPolicy(policy wire.Policy, has present) error {
 	if err != nil {
 		return err
 	}
+	p.warnings = append(p.warnings, policyfile.Warnings(policy)...)
+
 	changes := machine.Changes(before, after)
 	if len(changes) == 0 {
 		return nil
