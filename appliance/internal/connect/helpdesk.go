@@ -122,7 +122,7 @@ func (s helpdeskSettings) newDeskConfig(report config.Report) helpdesk.Config {
 	c := helpdesk.Config{
 		URL: s.URL, Portal: letters.Sender{URL: s.URL, Company: s.Company, Help: s.Help}, StripDomains: s.StripDomains,
 		StaffAccounts: s.StaffAccounts, OfficerAddresses: s.OfficerAddresses, LogPolicy: s.LogPolicyFile,
-		Directory: s.LDAP.newDirectory(report), Mail: s.SMTP.newServer(report),
+		Directory: s.LDAP.newDirectory(report), Mail: s.SMTP.newServer(report), Listen: s.Listen,
 	}
 	report.Add(c.Portal.Problems()...) // with the desk's URL, because a problem of it is named url
 	if c.Portal.URL = s.PortalURL; letters.CheckURL(s.PortalURL) != nil {

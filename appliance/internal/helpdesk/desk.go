@@ -33,6 +33,8 @@ type Config struct {
 
 	Mail             *mail.Server // nil: nobody is mailed
 	OfficerAddresses []string     // get each proposal, as the officers in Directory do
+	// Listen is the address of this process. With the host's name, it tells a restarted desk from another one.
+	Listen string
 
 	Keys      Keys
 	LogPolicy string // the path of the log's keys; empty: those that most nodes report
@@ -57,7 +59,7 @@ type Desk struct {
 func New(c Config, tenant string) *Desk {
 	c.URL = strings.TrimSuffix(c.URL, "/")
 	d := &Desk{
-		Config: c, tenant: tenant, mux: http.NewServeMux(), outbox: newOutbox(), reports: newReportReader(c.Keys.Helpdesk),
+		Config: c, tenant: tenant, mux: http.NewServeMux(), outbox: newOutbox(c.Listen), reports: newReportReader(c.Keys.Helpdesk),
 		signIns: &client.Passkeys{Client: c.Keys.Verifier, Tenant: tenant, LogPolicy: c.LogPolicy},
 	}
 	d.guard = guard.New(guard.Config{Site: "helpdesk", CookiePrefix: "strongroom-desk-", Secret: c.Secret, IsHTTPS: d.isHTTPS()})

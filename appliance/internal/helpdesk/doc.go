@@ -11,7 +11,7 @@
 //	acts.go, actform.go      what staff can do, and ask for
 //	proposals.go, vote.go    what officers see, and sign
 //	handover.go              the link or the pass of a proposal, which only desks can compute
-//	outbox.go, letters.go    mail to officers and owners
+//	outbox.go, letters.go    mail to officers and owners; mailing.go decides which desk sends it
 //	report.go                the report for the head of security
 //
 // It may import the groups people and base, and reaches the cluster only through its API.

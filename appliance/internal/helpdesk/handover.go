@@ -178,7 +178,12 @@ const ticketLife = 25 * time.Hour
 
 // makeTicket names something that all desks together do once.
 func (d *Desk) makeTicket(what string, issuedAt time.Time) *wire.Ticket {
+	return &wire.Ticket{ID: d.deriveTicketID(what), IssuedAt: issuedAt, LongLived: true}
+}
+
+// deriveTicketID returns an id for a ticket or its holder, which only desks can compute.
+func (d *Desk) deriveTicketID(what string) wire.Secret {
 	id := make([]byte, 32)
 	_, _ = d.deriveStream("ticket", what).Read(id) // it never fails
-	return &wire.Ticket{ID: wire.NewSecret(hex.EncodeToString(id)), IssuedAt: issuedAt, LongLived: true}
+	return wire.NewSecret(hex.EncodeToString(id))
 }

@@ -2,13 +2,12 @@ package helpdesk
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
-	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/mail"
@@ -16,19 +15,18 @@ import (
 
 // outbox mails open proposals to officers, and approved links and passes to their owners. It works from the cluster's list, so it also
 // sees what was proposed or signed on the command line, at another desk, or before a restart.
-//
-// Before it mails, it holds a ticket in the cluster. So of several desks, one does.
 type outbox struct {
-	holder  wire.Secret // names this process in tickets
-	wakeUps chan struct{}
+	instance string // tells this desk from others, and stays the same after a restart
+	wakeUps  chan struct{}
 	// finished has what needs no other try, with the time from which it can be forgotten. Only SendMail uses it.
 	finished map[string]time.Time
 }
 
 const outboxInterval = 30 * time.Second
 
-func newOutbox() *outbox {
-	return &outbox{holder: wire.NewSecret(rand.Text()), wakeUps: make(chan struct{}, 1), finished: map[string]time.Time{}}
+func newOutbox(listen string) *outbox {
+	host, _ := os.Hostname() // at worst, two desks send the same mail
+	return &outbox{instance: host + " " + listen, wakeUps: make(chan struct{}, 1), finished: map[string]time.Time{}}
 }
 
 func (o *outbox) wake() {
@@ -44,6 +42,9 @@ func (o *outbox) runUnlessFinished(key string, p *wire.Proposal, work func() err
 		return nil
 	}
 	err := work()
+	if errors.Is(err, errLeaseTaken) {
+		return nil
+	}
 	if err == nil {
 		o.finished[key] = p.ExpiresAt.Add(ticketLife)
 	}
@@ -112,15 +113,15 @@ func (d *Desk) mailOfficers(ctx context.Context, p *wire.Proposal) error {
 	if ticketAccount == "" { // links to people, where no officer has an account: whoever proposes them tells the others
 		return err
 	}
-	if isOurs, errOfTicket := d.holdTicket(ctx, ticketAccount, d.makeTicket("officers "+p.ID, p.OpenedAt)); !isOurs {
-		return errOfTicket
-	}
-	m := d.composeProposalMail(d.describeProposal(ctx, p))
-	for _, m.To = range addresses {
-		m.Key = "officer " + p.ID + " " + m.To
-		err = errors.Join(err, d.outbox.runUnlessFinished(m.Key, p, func() error { return d.sendMessage(ctx, p, m) }))
-	}
-	return err
+
+	return d.sendUnlessSent(ctx, mailing{name: "officers " + p.ID, account: ticketAccount, due: p.OpenedAt}, func() error {
+		m := d.composeProposalMail(d.describeProposal(ctx, p))
+		for _, m.To = range addresses {
+			m.Key = "officer " + p.ID + " " + m.To
+			err = errors.Join(err, d.outbox.runUnlessFinished(m.Key, p, func() error { return d.sendMessage(ctx, p, m) }))
+		}
+		return err
+	})
 }
 
 func (d *Desk) mailOwner(ctx context.Context, p *wire.Proposal) error {
@@ -134,18 +135,12 @@ func (d *Desk) mailOwner(ctx context.Context, p *wire.Proposal) error {
 	if x == nil || x.address == "" || time.Since(x.ApprovedAt) > ticketLife {
 		return err
 	}
-	if isOurs, err := d.holdTicket(ctx, x.account, d.makeTicket("owner "+p.ID, x.ApprovedAt)); !isOurs {
-		return err
-	}
-	return d.sendMessage(ctx, p, d.composeHandoverMail(ctx, x))
-}
 
-// holdTicket is false if another desk has the ticket, or this one had it before a restart.
-func (d *Desk) holdTicket(ctx context.Context, account string, ticket *wire.Ticket) (isOurs bool, _ error) {
-	ticket.Keep, ticket.Holder = true, d.outbox.holder
-	ctx = client.WithRules(ctx, wire.RulesExempt)
-	answer, err := d.Keys.Verifier.Verify(ctx, account, wire.Verification{Ticket: ticket})
-	return err == nil && answer.Outcome == wire.Done, err
+	return d.sendUnlessSent(ctx, mailing{name: "owner " + p.ID, account: x.account, due: x.ApprovedAt}, func() error {
+		return d.outbox.runUnlessFinished("handover "+p.ID, p, func() error {
+			return d.sendMessage(ctx, p, d.composeHandoverMail(ctx, x))
+		})
+	})
 }
 
 // sendMessage returns an error if the message is worth another try.

@@ -283,3 +283,31 @@ func TestDeskInRuleClientsSignsStaffInAndMails(t *testing.T) {
 	ask(d, d.SignIn("hal"), "invite", "ann", nil)
 	d.Mail.Got(1, "olga@mail.example", "ann")
 }
+
+func TestDeskSendsWaitingMailAfterARestart(t *testing.T) {
+	t.Parallel()
+	s, d := site.StartWithDesk(t)
+	d.EnrolStaff(site.DeskStaff...)
+	s.NameOfficers(site.DeskStaff[1:]...)
+	s.EnrolApp(s.InviteWithID("ann"))
+	awaitFailure := func() {
+		rig.Eventually(t, func(context.Context) error {
+			if !strings.Contains(s.ReadLog("helpdesk"), "not all mail is sent") {
+				return errors.New("the desk hasn't tried to send the mail yet")
+			}
+			return nil
+		})
+	}
+
+	acceptOfficer := d.Mail.Refuse("olga@mail.example", "450 4.2.0 try again later")
+	request := ask(d, d.SignIn("hal"), "invite", "ann", site.Fields{"mail-to": "ann@mail.example"})
+	awaitFailure()
+	d.Restart(acceptOfficer)
+	d.Mail.Got(1, "olga@mail.example", "please decide")
+
+	acceptOwner := d.Mail.Refuse("ann@mail.example", "450 4.2.0 try again later")
+	approveAt(d, d.URL, request)
+	awaitFailure()
+	d.Restart(acceptOwner)
+	d.Mail.Got(1, "ann@mail.example", "set up")
+}

@@ -23,6 +23,9 @@ type Desk struct {
 	settings string                      // of each instance, but for its address
 	Mail     *rig.MailServer             // nil: it has none
 	Passkeys map[string]*passkeytest.Key // see EnrolStaff
+
+	address string // of the first instance
+	stop    func() // stops that instance
 }
 
 // StartWithDesk runs a company with ann, bob and DeskStaff, and its help desk with a mail server. Nobody has an account yet.
@@ -51,8 +54,17 @@ help = "the help desk"
 secret_file = "secret"
 %s`, d.URL, s.PortalURL, s.Node.IssueCredentials("tenant/"+Tenant+"/verifier/helpdesk"), settings)
 	s.ChangePolicy(func(p *wire.Policy) { p.OfficerOrigins = append(p.OfficerOrigins, d.URL) })
-	d.startInstanceAt(address)
+	d.address, d.stop = address, d.startInstanceAt(address)
 	return d
+}
+
+// Restart stops the first instance, calls meanwhile, and starts the instance again.
+func (d *Desk) Restart(meanwhile func()) {
+	d.Site.T.Helper()
+	d.Site.Web.CloseIdleConnections()
+	d.stop()
+	meanwhile()
+	d.stop = d.startInstanceAt(d.address)
 }
 
 // StartInstance runs one more process of the desk, as behind a load balancer. It returns the URL that reaches this one.
@@ -63,11 +75,12 @@ func (d *Desk) StartInstance() string {
 	return "http://" + address
 }
 
-func (d *Desk) startInstanceAt(address string) {
+func (d *Desk) startInstanceAt(address string) (stop func()) {
 	d.Site.T.Helper()
-	d.Site.StartConnector(connect.Helpdesk, "helpdesk", fmt.Sprintf("listen = %q\n%s", address, d.settings))
+	stop = d.Site.StartConnector(connect.Helpdesk, "helpdesk", fmt.Sprintf("listen = %q\n%s", address, d.settings))
 	rig.AwaitPort(d.Site.T, address)
 	d.Site.T.Cleanup(d.Site.Web.CloseIdleConnections)
+	return stop
 }
 
 // EnrolStaff gives people an account with a passkey in software.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -167,8 +168,8 @@ func (s *Site) LDAPTable() string {
 }
 
 // StartConnector runs a connector as `strongroom connect` does. The file "secret" beside its configuration has rig.Secret.
-// If the test fails, it shows the end of the connector's log.
-func (s *Site) StartConnector(connector connect.Connector, role, settings string) {
+// If the test fails, it shows the end of the connector's log. The connector runs until stop, or the end of the test.
+func (s *Site) StartConnector(connector connect.Connector, role, settings string) (stop func()) {
 	s.T.Helper()
 	dir := s.T.TempDir()
 	s.ConnectorDirs[connector.Name] = dir
@@ -181,11 +182,11 @@ func (s *Site) StartConnector(connector connect.Connector, role, settings string
 	log := hclog.New(&hclog.LoggerOptions{Output: logFile, DisableTime: true})
 	rig.Check(s.T, connector.Check(path, log))
 
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- connector.Run(ctx, path, log) }()
-	s.T.Cleanup(func() {
-		stop()
+	stop = sync.OnceFunc(func() {
+		cancel()
 		if err := <-done; err != nil {
 			s.T.Errorf("running the connector %s: %v", connector.Name, err)
 		}
@@ -194,6 +195,8 @@ func (s *Site) StartConnector(connector connect.Connector, role, settings string
 			s.T.Logf("the log of %s ends with:\n%s", connector.Name, written[max(0, len(written)-1000):])
 		}
 	})
+	s.T.Cleanup(stop)
+	return stop
 }
 
 // ReadLog returns what the last connector of this name has logged.
