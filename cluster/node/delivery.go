@@ -10,11 +10,8 @@ import (
 	"maps"
 	"math"
 	"net/http"
-	"net/http/httptrace"
-	"net/netip"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"strongroom.internal/cluster/account"
@@ -201,7 +198,7 @@ func (n *Node) recordDeliveryResult(q queueKey, last uint64, err error) {
 		state.next = time.Now().Add(backoff(state.failures))
 		state.failures++
 	}
-	if a, is := errors.AsType[*webhookStatusError](revealPrivateCause(err)); is && a.status == http.StatusGone {
+	if a, is := errors.AsType[*webhookStatusError](err); is && a.status == http.StatusGone {
 		// The webhook stays, and new notices are tried at once: push services answer 410 about a single device.
 		state.next = time.Now().Add(maxRetryDelay)
 	} else if is && a.pause > 0 {
@@ -210,8 +207,8 @@ func (n *Node) recordDeliveryResult(q queueKey, last uint64, err error) {
 		}
 		state.next = state.next.Add(a.pause) // other accounts go first, in case the answer was about this one
 	}
-	if before := d.lastFailure[where]; before == nil || revealPrivateCause(before).Error() != revealPrivateCause(err).Error() {
-		n.Log.Warn("a notice was not accepted: will try again", "tenant", q.tenant, "destination", q.to, "error", revealPrivateCause(err))
+	if before := d.lastFailure[where]; before == nil || before.Error() != err.Error() {
+		n.Log.Warn("a notice was not accepted: will try again", "tenant", q.tenant, "destination", q.to, "error", err)
 	}
 	d.lastFailure[where] = err
 }
@@ -271,30 +268,19 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 	r.Header.Set("Webhook-Id", id)
 	r.Header.Set("Webhook-Timestamp", at)
 	r.Header.Set("Webhook-Signature", signature)
-	var inside atomic.Bool
-	look := func(address string) {
-		if a, err := netip.ParseAddrPort(address); err != nil || !isPublicAddress(a.Addr()) {
-			inside.Store(true)
-		}
-	}
-	answer, err := n.http.Do(r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		ConnectStart: func(_, address string) { look(address) },
-		GotConn:      func(c httptrace.GotConnInfo) { look(c.Conn.RemoteAddr().String()) },
-	})))
+
+	answer, err := n.http.Do(r)
 	if err != nil {
 		// Not the cause as it is: it quotes the URL, whose path may be a secret.
-		err = fmt.Errorf("posting to %s: %w", w.Host(), errors.Unwrap(err))
-	} else {
-		defer answer.Body.Close()
-		_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 64<<10)) // so that the connection can be used again
-		if answer.StatusCode < 200 || answer.StatusCode > 299 {
-			err = &webhookStatusError{w.Host(), answer.StatusCode, parseRetryAfter(answer, n.Now())}
-		}
+		return fmt.Errorf("posting to %s: %w", w.Host(), errors.Unwrap(err))
 	}
-	if err != nil && inside.Load() {
-		return &privateAddressError{w.Host(), err}
+	defer answer.Body.Close()
+
+	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 64<<10)) // so that the connection can be used again
+	if answer.StatusCode < 200 || answer.StatusCode > 299 {
+		return &webhookStatusError{w.Host(), answer.StatusCode, parseRetryAfter(answer, n.Now())}
 	}
-	return err
+	return nil
 }
 
 // webhookStatusError is an answer that doesn't take a notice.
@@ -313,29 +299,8 @@ func (e *webhookStatusError) Error() string {
 
 // isNoticeRejected reports whether a receiver has refused this one notice, and may take the next.
 func isNoticeRejected(err error) bool {
-	a, is := errors.AsType[*webhookStatusError](revealPrivateCause(err))
+	a, is := errors.AsType[*webhookStatusError](err)
 	return is && a.status/100 == 4 && a.status != http.StatusRequestTimeout && a.status != http.StatusTooManyRequests
-}
-
-func isPublicAddress(a netip.Addr) bool { return a.Unmap().IsGlobalUnicast() && !a.Unmap().IsPrivate() }
-
-// privateAddressError is a failure to post to an address that only the node's own network has. Clients of the API aren't told its
-// cause: with webhooks, they could find out which ports are open there. The node's log has the cause.
-type privateAddressError struct {
-	host  string
-	cause error
-}
-
-func (e *privateAddressError) Error() string {
-	return "posting to " + e.host + ": it wasn't taken. The address is private: see the leader's own log for the cause"
-}
-
-// revealPrivateCause returns the error that a privateAddressError hides, for the node's log. Other errors stay as they are.
-func revealPrivateCause(err error) error {
-	if inside, is := errors.AsType[*privateAddressError](err); is {
-		return inside.cause
-	}
-	return err
 }
 
 // Webhook reads where a tenant's notices are posted; found is false when they aren't.

@@ -364,25 +364,25 @@ func TestAMessageIsOfUseForADay(t *testing.T) {
 	}
 }
 
-// Otherwise an operator could look for open ports in the nodes' network.
-func TestFailuresDoNotTellOpenPortsFromClosedOnes(t *testing.T) {
+// Most receivers are in the company's own network.
+func TestWebhookFailureNamesItsCauseAtAPrivateAddress(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	answering := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(answering.Close)
-	closed := httptest.NewServer(http.NotFoundHandler())
-	closed.Close()
-	var failures []string
-	for _, server := range []*httptest.Server{answering, closed} {
+	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(untrusted.Close)
+
+	for cause, server := range map[string]*httptest.Server{"it answers 404": answering, "certificate": untrusted} {
 		tenant := newTenant()
-		r.post(t, tenant, machine.ToFrontend, server.URL)
+		r.post(t, tenant, machine.ToFrontend, server.URL+"/secret")
 		r.create(t, tenant, "alice")
 		r.begin(t, tenant, "alice")
+
 		failure := r.outbox(t, tenant, machine.ToFrontend, 1).Failure
-		failures = append(failures, strings.ReplaceAll(failure, strings.TrimPrefix(server.URL, "http://"), "HOST"))
-	}
-	if failures[0] != failures[1] || !strings.Contains(failures[0], "HOST") {
-		t.Errorf("the failures are %q", failures)
+		if !strings.Contains(failure, cause) || strings.Contains(failure, "secret") {
+			t.Errorf("the failure is %q, want one with %q and without the URL's path", failure, cause)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,4 +85,27 @@ func (in *inspector) fetchFailedChecks(ctx context.Context, address string) ([]w
 		return p.Errors, nil
 	}
 	return nil, err
+}
+
+// fetchTenantsFromLeader reads tenants from the leader, which alone knows why a webhook fails. If the leader is out of
+// reach, any node answers.
+func (in *inspector) fetchTenantsFromLeader(ctx context.Context, names ...string) ([]*wire.Tenant, error) {
+	seen, err := in.cluster.GetCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	leader := slices.IndexFunc(seen.Nodes, func(n wire.Node) bool { return n.Leader })
+
+	var all []*wire.Tenant
+	for _, name := range names {
+		t := &wire.Tenant{}
+		if leader < 0 || in.getJSON(ctx, seen.Nodes[leader].APIAddress, "/v1/tenants/"+name, t) != nil {
+			leader = -1
+			if t, err = in.cluster.GetTenant(ctx, name); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, t)
+	}
+	return all, nil
 }

@@ -154,6 +154,7 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 		return nil, provision.ErrAttestationFailed
 	}
 
+	o.warnOfDisplacedWebhook(p)
 	if strings.Contains(p.Text, "\nkeep_days: 0 -> ") { // which reads as if more were kept
 		o.Say("0 days means forever. This proposal lets nodes delete old entries of the log")
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -17,13 +18,33 @@ func newTenantCommand(o *connection) *cobra.Command {
 		Use:     "get TENANT",
 		Short:   "Show the policy and the webhooks of a tenant, and how many notices are queued",
 		Example: "  strongroom tenant get acme",
-		RunE:    o.runRequest(func(q request) (any, error) { return o.getExistingTenant(q, q.args[0]) }),
+		RunE:    o.runRequest(o.getTenantWithFailures),
 	}, &cobra.Command{
 		Use: "list", Short: "List the names of all tenants", Example: "  strongroom tenant list",
 		RunE: o.runRequest(func(q request) (any, error) { return q.GetTenants(q.ctx) }),
 	},
 		o.newSuspendCommand("tenant", "suspend TENANT", "Suspend a tenant: refuse all its clients, also on open connections"),
 		o.newSuspendCommand("tenant", "reopen TENANT", "Propose to reopen a suspended tenant")))
+}
+
+// getTenantWithFailures reads a tenant. If notices wait, it also tries to learn the cause from the leader.
+func (o *connection) getTenantWithFailures(q request) (any, error) {
+	tenant, err := o.getExistingTenant(q, q.args[0])
+	lacksCause := func(hook *wire.Webhook) bool { return hook != nil && hook.Waiting > 0 && hook.Failure == "" }
+	if err != nil || !lacksCause(tenant.Frontend) && !lacksCause(tenant.Gateway) {
+		return tenant, err
+	}
+
+	nodes, err := o.newInspector()
+	if err != nil {
+		return nil, err
+	}
+	defer nodes.close()
+
+	if fromLeader, err := nodes.fetchTenantsFromLeader(q.ctx, tenant.Name); err == nil {
+		return fromLeader[0], nil
+	}
+	return tenant, nil
 }
 
 // getExistingTenant reads a tenant. A tenant exists as soon as something names it, so a typing mistake would make a new one. Only the
@@ -94,4 +115,19 @@ hardware signs them. To see the queue, run strongroom tenant get.`,
 				return q.DeleteWebhook(q.ctx, q.args[0], q.args[1])
 			}),
 		}))
+}
+
+// webhookChange finds the destination in a proposal's text, and the old and the new URL without their queries.
+var webhookChange = regexp.MustCompile(`\nact: set-webhook\n.*\ndestination: (\w+)\nurl: "([^"?]+).* -> "([^"?]+)`)
+
+// warnOfDisplacedWebhook warns a signer if the proposal takes the notices away from another receiver.
+func (o *connection) warnOfDisplacedWebhook(p *wire.Proposal) {
+	found := webhookChange.FindStringSubmatch(p.Text)
+	if found == nil {
+		return
+	}
+
+	if destination, old, next := found[1], found[2], found[3]; old != next {
+		o.Warn(fmt.Sprintf("a tenant has only one %s webhook, so %q will get no more notices", destination, old))
+	}
 }
