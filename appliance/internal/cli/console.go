@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -53,15 +52,19 @@ A proof often has only a majority of the nodes' signatures, so the policy should
 			if err != nil {
 				return err
 			}
+
+			var browser platform.Browser
+			defer browser.ForgetLink()
 			open := term.IsTerminal(o.Out) && platform.HasDesktop()
 			o.Say("open this link; Ctrl-C ends the console")
 			return connect.ServeHTTP(c.Context(), listener, console.New(console.Config{
 				Sources: v.dataSources(), Explain: newConsoleErrorExplainer(time.Now()),
 				Ticket: func(fragment string) {
+					browser.ForgetLink() // the previous one has been used
 					link := "http://" + listener.Addr().String() + "/" + fragment
 					if fmt.Fprintln(o.Out, link); open {
 						open = false
-						go func() { _ = platform.OpenBrowser(link) }() // if it fails, the person has the link
+						_ = browser.OpenLink(link) // if it fails, the person has the link
 					}
 				},
 			}))
@@ -157,30 +160,12 @@ func (v consoleBackend) fetchOverview(r *http.Request) (any, error) {
 	return map[string]any{"status": s, "troubles": s.summariseProblems(), "counts": counts}, nil
 }
 
-// fetchTenants asks the leader if it can: only the leader knows why a delivery fails.
 func (v consoleBackend) fetchTenants(r *http.Request) (any, error) {
-	ctx := r.Context()
-	known, err := v.cluster.GetTenants(ctx)
+	known, err := v.cluster.GetTenants(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	seen, err := v.cluster.GetCluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	leader := slices.IndexFunc(seen.Nodes, func(n wire.Node) bool { return n.Leader })
-	var all []*wire.Tenant
-	for _, name := range known.Names {
-		t := &wire.Tenant{}
-		if leader < 0 || v.getJSON(ctx, seen.Nodes[leader].APIAddress, "/v1/tenants/"+name, t) != nil {
-			leader = -1
-			if t, err = v.cluster.GetTenant(ctx, name); err != nil {
-				return nil, err
-			}
-		}
-		all = append(all, t)
-	}
-	return all, nil
+	return v.fetchTenantsFromLeader(r.Context(), known.Names...)
 }
 
 func (v consoleBackend) searchLogEntries(r *http.Request) (any, error) {

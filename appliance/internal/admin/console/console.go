@@ -4,7 +4,7 @@
 // key. Nothing here changes the cluster.
 //
 // Other users of the machine and other web sites can reach a loopback port too. So /api needs a token. The browser gets it
-// for a ticket, which is in the link and works once: a link can be seen in the list of processes. The token is no cookie,
+// for a ticket, which is in the link and works once: a link stays in the browser's history. The token is no cookie,
 // because browsers send cookies to all ports of a host.
 package console
 

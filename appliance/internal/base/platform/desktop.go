@@ -2,7 +2,6 @@ package platform
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 )
@@ -16,17 +15,6 @@ func HasDesktop() bool {
 		return os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
 	}
 	return os.Getenv("SSH_CONNECTION") == ""
-}
-
-// OpenBrowser shows a link in the user's browser.
-func OpenBrowser(link string) error {
-	switch runtime.GOOS {
-	case "windows":
-		return exec.Command("rundll32", "url.dll,FileProtocolHandler", link).Run()
-	case "darwin":
-		return exec.Command("open", link).Run()
-	}
-	return exec.Command("xdg-open", link).Run()
 }
 
 // ConfigDir returns the folder of this user's settings. It is ~/.config on each system, as the help and the manual say.
