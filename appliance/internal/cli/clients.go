@@ -107,6 +107,7 @@ func newClientAdmitCommand(o *connection) *cobra.Command {
 		Short: "Propose to admit a client",
 		Long: `With --public-key, admits the key that strongroom client key generated on the client's machine. With --out, generates a key
 on this machine, and writes cert.pem, authority.pem and key.pem, which only its owner can read, to a folder.
+If the command is interrupted, run it again.
 
 A key expires after seven days, or after --key-lifetime: have the client run strongroom client renew every day.
 The admission expires after a year, or after --lifetime. For a service that should keep running, give --until-suspended.`,
@@ -141,14 +142,6 @@ The admission expires after a year, or after --lifetime. For a service that shou
 					return nil, err
 				}
 			}
-			if public != "" {
-				r.PublicKey, err = readPublicKey(public)
-			} else {
-				r.PublicKey, err = client.Folder(out).NewKey()
-			}
-			if err != nil {
-				return nil, err
-			}
 			r.LifetimeSeconds, r.KeyLifetimeSeconds = int64(lifetime/time.Second), int64(keyLifetime/time.Second)
 			if r.UntilSuspended {
 				r.LifetimeSeconds = 0
@@ -161,6 +154,16 @@ The admission expires after a year, or after --lifetime. For a service that shou
 			if r.Tenant != "" {
 				identity = "spiffe://" + cluster.TrustDomain + "/tenant/" + r.Tenant + "/" + r.Role + "/" + r.Name
 			}
+
+			if public != "" {
+				r.PublicKey, err = readPublicKey(public)
+			} else {
+				r.PublicKey, err = o.provideClientKey(q, client.Folder(out), identity)
+			}
+			if err != nil {
+				return nil, err
+			}
+
 			o.expectedLines = []string{
 				"client: " + strconv.QuoteToASCII(identity), fmt.Sprintf("key: SHA-256 %x", sha256.Sum256(r.PublicKey)),
 				machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000)), machine.NamesGrantLine(r.NamesOf),
@@ -189,6 +192,45 @@ The admission expires after a year, or after --lifetime. For a service that shou
 	_ = c.MarkFlagDirname("out")
 	_ = c.MarkFlagFilename("public-key", "pub", "pem")
 	return c
+}
+
+// provideClientKey generates a key in the folder, or keeps the one from an unfinished admission of the same client.
+// It returns the public key.
+func (o *connection) provideClientKey(q request, folder client.Folder, identity string) ([]byte, error) {
+	public, err := folder.PublicKey()
+	if err != nil {
+		return folder.NewKey()
+	}
+
+	isUnfinished, err := isAdmissionUnfinished(q, identity, public)
+	if err != nil {
+		return nil, err
+	}
+	if !isUnfinished {
+		return folder.NewKey() // which refuses to overwrite credentials
+	}
+	o.Say("keeping the key in %s, whose admission wasn't finished", folder)
+	return public, nil
+}
+
+// isAdmissionUnfinished reports whether this key was proposed for the client, and no admission of the client has
+// followed. It isn't enough that the cluster doesn't know the key: it may have been replaced after a theft.
+func isAdmissionUnfinished(q request, identity string, public []byte) (bool, error) {
+	proposals, err := q.GetProposals(q.ctx)
+	if err != nil {
+		return false, err
+	}
+	known, err := q.GetClients(q.ctx)
+	if err != nil {
+		return false, err
+	}
+
+	isNewClient := !slices.ContainsFunc(known.Clients, func(c wire.Client) bool { return c.Identity == identity })
+	lines := fmt.Sprintf("\nact: admit-client\nclient: %+q\nkey: SHA-256 %x\n", identity, sha256.Sum256(public))
+	return slices.ContainsFunc(proposals.Proposals, func(p wire.Proposal) bool {
+		// An admission ends all open proposals for its client.
+		return strings.Contains(p.Text, lines) && (p.State == "open" || isNewClient && p.State != "done")
+	}), nil
 }
 
 // addUntilSuspendedFlag adds the alternative to a command's --lifetime.
