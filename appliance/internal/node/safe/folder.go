@@ -153,8 +153,9 @@ func (s *Safe) makeSoftwareState(ctx context.Context) (err error) {
 		_ = os.Remove(dir) // only if it is empty
 		return err
 	}
-	s.Say("this is the safe's state key. It is shown only now. Write it down, and keep it apart from the safe's folder. Without it, "+
-		"no node can join, and no backup can be restored:\n\n    %s\n", key)
+	s.Say("this is the state key of the new safe in %s, and of no other safe. It is shown only now. Write it down, "+
+		"and keep it apart from that folder. Without it, this safe can neither add a node nor restore a backup:"+
+		"\n\n    %s\n", filepath.Dir(s.Path), key)
 	return s.confirmStateKey(key)
 }
 

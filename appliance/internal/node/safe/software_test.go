@@ -30,6 +30,9 @@ func TestSoftwareSafeWithoutItsStateIsRefused(t *testing.T) {
 	s := &Safe{Terminal: &term.Terminal{Out: io.Discard, Err: &shown}, Path: filepath.Join(dir, "safe.toml")}
 	rig.Check(t, s.MakeTPMFolder(t.Context(), NewTPM{}))
 	rig.Check(t, s.Close())
+	if !strings.Contains(shown.String(), "state key of the new safe in "+dir) {
+		t.Error("the state key is shown without its safe, so it could be taken for that of another safe")
+	}
 	words := strings.Fields(shown.String())
 	key := []byte(words[len(words)-1])
 
