@@ -454,9 +454,9 @@ func (c *Client) GetProposal(ctx context.Context, id string) (*wire.Proposal, er
 	return ask[wire.Proposal](ctx, c, "GET", "/v1/proposals/{id}", nil, id)
 }
 
-// DecideProposal approves or rejects a proposal. The signature counts, and not who sfails it. A rejection is a vote,
-// not a veto: a proposal ends when too few operators are left to approve it. But a rejection by the proposer withdraws
-// it. A passkey's approval stops counting if the passkey or its account is suspended while the proposal is open.
+// DecideProposal approves or rejects a proposal. The signature counts, and not who sends it. A rejection is a vote, not
+// a veto: a proposal fails when too few operators are left to approve it. But a rejection by the proposer withdraws it.
+// A passkey's approval stops counting if the passkey or its account is suspended while the proposal is open.
 func (c *Client) DecideProposal(ctx context.Context, id string, r wire.Ballot) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/proposals/{id}/decisions", r, id)
 }

@@ -65,7 +65,8 @@ type Reset struct {
 	// The SHA-256 of the invitation's token. Draw the token yourself, with 128 random bits in at most 64 characters, and give it
 	// only to the owner. Required for a reset, and with invite.
 	InvitationSHA256 []byte `json:"invitation_sha256,omitzero" maxLength:"44"`
-	// Required with pass_hours: a hash of each code. Draw the codes yourself: see "A temporary pass" in managed.md.
+	// Required with pass_hours: a hash of each code. Draw the codes yourself:
+	// see "Propose a temporary pass" in api-reference.md.
 	PassCodes [][]byte `json:"pass_codes,omitzero" maxItems:"10"`
 }
 

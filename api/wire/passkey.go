@@ -113,7 +113,7 @@ type PasskeySelection struct {
 type NewPasskey struct {
 	// The sign-in whose options the browser got. It needn't be finished, and serves for one passkey.
 	SignIn string `json:"sign_in" minLength:"1" maxLength:"64"`
-	// The result of navigator.credentials.create as JSON, with its bytes in base64url. See "The response" in passkeys.md.
+	// The result of navigator.credentials.create as JSON, with its bytes in base64url. See "The response" in webauthn.md.
 	Response string `json:"response" minLength:"1" maxLength:"32768"`
 }
 

@@ -44,7 +44,7 @@ type Proposals struct {
 // Ballot is an operator's signed answer to a proposal.
 type Ballot struct {
 	Approve bool `json:"approve"`
-	// As ssh-keygen writes it. An officer's can be that of a passkey: see "Sign with a passkey" in managed.md.
+	// As ssh-keygen writes it. An officer's can be that of a passkey: see "Verify officer approvals" in audit-tools.md.
 	Signature string `json:"signature" maxLength:"4096"`
 }
 

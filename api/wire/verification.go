@@ -94,7 +94,7 @@ type Verification struct {
 	// For older software with one field: a password with the code at its end. Only the code is checked, and the outcome is
 	// done instead of accepted.
 	PasswordAndCode Secret `json:"password_and_code,omitzero" maxLength:"1024" example:"correct horse392886"`
-	// The result of navigator.credentials.get as JSON, with its bytes in base64url. Needs sign_in. See "The response" in passkeys.md.
+	// The result of navigator.credentials.get as JSON, with its bytes in base64url. Needs sign_in. See "The response" in webauthn.md.
 	Passkey string `json:"passkey,omitzero" maxLength:"32768"`
 	// A trusted device signed your challenge. Or, with sign_in, it asks for a password reset.
 	Signed *Signed `json:"signed,omitzero"`

@@ -46,7 +46,7 @@ func CheckSafeIsCurrent(inSafe, inUse []uint32) error {
 		if !slices.Contains(inSafe, version) {
 			return fmt.Errorf("this safe is too old: it lacks version %d of the wrapping key, which the cluster uses. "+
 				"Copy it from the safe that has it, with `strongroom key copy --safe CURRENT --to THIS`. "+
-				`If that safe is gone, see "If the safe is lost" in keys.md`, version)
+				`If that safe is gone, see "The safe is lost" in incidents.md`, version)
 		}
 	}
 	return nil

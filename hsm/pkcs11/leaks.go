@@ -144,7 +144,7 @@ func (k *knownLeaks) update(change func()) {
 	if sentences != nil {
 		k.warning = "whoever has the module's PIN may be able to copy seeds. " + strings.Join(sentences, " ") +
 			" No rotation protects seeds that were already copied, or replaces the binding key. " +
-			`See "A module or a key that leaks" in hardware.md`
+			`See "A module or a key that leaks" in hsm.md`
 	}
 }
 

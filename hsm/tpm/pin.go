@@ -72,7 +72,8 @@ func (b *Backend) warnOfKeyWithoutPIN() error {
 	return err
 }
 
-const keyWithoutPINWarning = hsm.WarningKeyWithoutPIN + `. For a node, see "If a node is the safe" in keys.md`
+const keyWithoutPINWarning = hsm.WarningKeyWithoutPIN +
+	`. For a node, see "A node is also the safe" in incidents.md`
 
 // findUnlessAbandoned returns one of a node's own keys. If the key has a different PIN and the TPM holds no wrapping
 // key, the key is left over from an installation that was removed before it joined a cluster. Then it destroys the key

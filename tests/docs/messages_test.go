@@ -12,17 +12,31 @@ import (
 // reference is how a message names a page, and perhaps one of its headings: "Add a node" in nodes.md.
 var reference = regexp.MustCompile(`(?:"([^"]+)"\s+in\s+)?([\w/.-]+\.md)\b`)
 
-func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
+// filesWithMessages matches the files besides Go code whose texts users read: alerts, the API's descriptions, example
+// configurations, systemd's files, the PAM module and the image's build script.
+var filesWithMessages = regexp.MustCompile(
+	`/alerts\.yml$|^api/openapi\.json$|\.example\.toml$|^appliance/(docs/.*\.yaml|package/systemd/.*|pam/.*|image/build)$`)
+
+// readMessages returns the texts for users in each file.
+func readMessages(t *testing.T) map[string][]string {
 	messages := map[string][]string{}
-	const alerts = "appliance/monitoring/alerts.yml"
-	messages[alerts] = strings.Split(read(t, alerts), "\n")
-	for _, file := range files(t, ".go") {
-		if !strings.HasSuffix(file, "_test.go") && !strings.HasPrefix(file, "tests/codeblock/") {
+	for _, file := range files(t, "") {
+		isTest := strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "tests/codeblock/")
+		switch {
+		case strings.HasSuffix(file, ".go") && !isTest:
 			messages[file] = literals(read(t, file))
+		case filesWithMessages.MatchString(file):
+			unescaped := strings.NewReplacer(`\"`, `"`, `\n`, " ").Replace(read(t, file))
+			messages[file] = strings.Split(unescaped, "\n")
 		}
 	}
+	return messages
+}
+
+// Redirects are for released programs. Today's messages cite today's places.
+func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
 	headings, redirects := 0, readRedirects(t)
-	for file, texts := range messages {
+	for file, texts := range readMessages(t) {
 		for _, text := range texts {
 			if strings.Contains(text, "the manual") {
 				t.Errorf("%s refers to the manual, and has to name a page: %s", file, text)
@@ -31,7 +45,7 @@ func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
 				cited := citation{title: found[1], page: strings.TrimPrefix(found[2], "/usr/share/doc/strongroom/")}
 				switch {
 				case redirects[cited] != "":
-					t.Logf("%s cites %s, which has moved to %s", file, cited, redirects[cited])
+					t.Errorf("%s cites %s, which has moved to %s", file, cited, redirects[cited])
 				case !cited.exists(t):
 					t.Errorf("%s cites %s, which doesn't exist", file, cited)
 				case cited.title != "":

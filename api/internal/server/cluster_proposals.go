@@ -22,7 +22,7 @@ Those that are open, and those that closed in the last 30 days. Only the officer
 feature level 5 on, its help desk does too.`, (*API).getProposals),
 	newOperation("GET /v1/proposals/{id}", operator|auditor|officer|helpdesk, "get-proposal", "Read a proposal", "", (*API).getProposal),
 	newOperation("POST /v1/proposals/{id}/decisions", operator|officer|helpdesk, "decide-proposal", "Approve or reject a proposal", `
-The signature counts, and not who sfails it. A rejection is a vote, not a veto: a proposal ends when too few operators are
+The signature counts, and not who sends it. A rejection is a vote, not a veto: a proposal fails when too few operators are
 left to approve it. But a rejection by the proposer withdraws it.
 
 A passkey's approval stops counting if the passkey or its account is suspended while the proposal is open.`, (*API).decideProposal),

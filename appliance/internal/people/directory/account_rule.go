@@ -10,9 +10,9 @@ import (
 // The refusals of ChooseAccount.
 const (
 	ErrTwoAccounts Refusal = "the person has two accounts: one with their id, and one with a factor under their login. " +
-		`Officers have to decide: see "Link accounts to people" in directory-sync.md`
+		`Officers have to decide: see "Link existing accounts" in directory-sync.md`
 	ErrAccountTaken Refusal = `the person's account would have a name that belongs to somebody else: ` +
-		`see "Link accounts to people" in directory-sync.md`
+		`see "Link existing accounts" in directory-sync.md`
 )
 
 // Candidate is an account that may be a person's.
