@@ -151,6 +151,21 @@ groups:
         annotations:
           summary: A key rotation isn't finished, so old keys still count.
           runbook: Run `strongroom cluster status`, which names the next step. See "Rotate all keys" in rotation.md.
+      # Clients get a new root with their daily renewal.
+      - alert: StrongroomRootsOutdated
+        expr: max by (job) (strongroom_troubles{cause="roots-outdated"}) > 0
+        for: 2d
+        labels: {severity: warning}
+        annotations:
+          summary: After a key rotation, a client or an operator lacks the new root, or still trusts the old one.
+          runbook: Run `strongroom cluster status`, which names each one. See "Rotate all keys" in rotation.md.
+      - alert: StrongroomSecretsExposed
+        expr: max by (job) (strongroom_troubles{cause="secrets-exposed"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Credentials or webhook secrets from a stolen node are still in use.
+          runbook: Run `strongroom cluster status`, which names the tenants. See "A node was stolen" in incidents.md.
       - alert: StrongroomClockOff
         expr: abs(strongroom_clock_offset_seconds) > 0.5
         for: 2m

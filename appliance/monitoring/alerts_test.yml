@@ -324,3 +324,17 @@ tests:
             exp_annotations:
               summary: 'Users may be denied, because a group is missing from the directory. cn=Blocked vpn: groups'
               runbook: Restore the group, or replace or remove it in that rule or setting. See "A missing group" in rules.md.
+  - name: after a theft, clients get two days to follow the new root
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="roots-outdated"}', values: '1x2940'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="secrets-exposed"}', values: '1x1500 0x1440'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 24h
+        exp_samples:
+          - {labels: '{alertname="StrongroomSecretsExposed"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 49h
+        exp_samples:
+          - {labels: '{alertname="StrongroomRootsOutdated"}', value: 1}

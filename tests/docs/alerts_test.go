@@ -10,7 +10,7 @@ import (
 
 var (
 	// causesWithoutAlert show only in the status and the console.
-	causesWithoutAlert = []string{"setup", "software-module", "roots-outdated", "secrets-exposed"}
+	causesWithoutAlert = []string{"setup", "software-module"}
 	// alertsWithoutCause have no cause of the same name. DiskFull and CertificateExpired are for the critical stages of
 	// disk-low and certificate-ends.
 	alertsWithoutCause = []string{
