@@ -71,6 +71,7 @@ type Row struct {
 	sharesSeed        bool        // with an earlier row of another account
 	hasNoAccount      bool        // set by Check
 	storedAccount     string      // the account's name as the cluster spells it; set by Check
+	otherOwner        string      // another account that has a token with its serial number
 	invitation        wire.Secret // the token that lets it in; set by Check
 }
 

@@ -67,7 +67,7 @@ func (i *FileImport) prepareHandout(rows []*Row) error {
 	return err
 }
 
-// labelWithSerial makes sure that the cluster keeps the token's serial number, by which refuseTokensOfOthers finds it.
+// labelWithSerial makes sure that the cluster keeps the token's serial number, by which findOtherOwners finds it.
 func (r *Row) labelWithSerial() {
 	if r.isSettled() || r.Serial != r.record.Serial || strings.Contains(r.record.URI.Account, r.Serial) {
 		return
@@ -91,24 +91,48 @@ func (i *FileImport) readTwoCodes() (codes [2]otp.Code, err error) {
 	return codes, nil
 }
 
-// checkOtherOwners reads the tenant's accounts once, for all rows.
+// checkOtherOwners looks for tokens whose serial number another account has. It refuses a key fob that is handed out,
+// and only warns when a whole system moves, where two systems may have numbered their tokens alike.
 func (i *FileImport) checkOtherOwners(ctx context.Context, im *Import, rows []*Row) error {
-	if !i.isHandingOut() || i.SameSerial {
+	if i.SameSerial {
 		return nil
 	}
 	progress := time.NewTicker(2 * time.Second)
 	defer progress.Stop()
-	canTell, err := im.refuseTokensOfOthers(ctx, rows, func(accounts int) {
+	canTell, err := im.findOtherOwners(ctx, rows, func(accounts int) {
 		select {
 		case <-progress.C:
 			i.Say("looking for other owners: %d accounts so far", accounts)
 		default:
 		}
 	})
-	if err == nil && !canTell {
+	switch {
+	case err != nil && (i.isHandingOut() || ctx.Err() != nil):
+		return err
+	case err != nil:
+		i.Say("note: the serial numbers were not compared with those of other accounts: %v", err)
+	case !canTell:
 		i.Say("note: a node is older than 1.7, so only this machine's journal says whether somebody else has a token")
 	}
-	return err
+
+	shared := 0
+	for _, r := range rows {
+		if r.otherOwner == "" {
+			continue
+		}
+		finding := fmt.Sprintf("account %s has a token with this serial number", r.otherOwner)
+		if i.isHandingOut() {
+			r.settle(Refused, finding+": first remove it there, or have officers reset it")
+		} else {
+			r.Notes = append(r.Notes, "it may belong to somebody else: "+finding)
+			shared++
+		}
+	}
+	if shared > 0 {
+		i.Say("warning: tokens whose serial number another account has: %d. The report names them. If it is the same "+
+			"token, its codes open both accounts, so remove it from one. Otherwise, give --same-serial", shared)
+	}
+	return nil
 }
 
 // sayWhatToDoWithFile is the last word of an import that has succeeded.

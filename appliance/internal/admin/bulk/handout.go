@@ -99,9 +99,10 @@ func (r *Row) advanceCounter(codes [2]otp.Code) {
 	r.settle(Bad, "it doesn't show these two codes in a row: compare the serial number, and press its button twice more")
 }
 
-// refuseTokensOfOthers finds the tokens that another account has, by their serial numbers in the labels of the tenant's authenticators.
-// So it also knows of imports from other files and machines. canTell is false if a node is too old to give labels.
-func (im *Import) refuseTokensOfOthers(ctx context.Context, rows []*Row, onPage func(accounts int)) (canTell bool, err error) {
+// findOtherOwners sets otherOwner in the rows whose token another account has. It looks for their serial numbers in the
+// labels of the tenant's authenticators, so it also knows of imports from other files and machines. canTell is false if
+// a node is too old to give labels.
+func (im *Import) findOtherOwners(ctx context.Context, rows []*Row, onPage func(seen int)) (canTell bool, err error) {
 	byLabel := map[string][]*Row{}
 	for _, r := range rows {
 		serial, label := r.record.Serial, r.record.URI.Account
@@ -127,7 +128,7 @@ func (im *Import) refuseTokensOfOthers(ctx context.Context, rows []*Row, onPage 
 		}
 		for _, a := range page.Accounts {
 			for _, label := range a.Labels {
-				refuseUnlessOwner(byLabel[label], a.Account)
+				markOtherOwner(byLabel[label], a.Account)
 			}
 		}
 		if query.After = page.Next; query.After == "" {
@@ -139,10 +140,10 @@ func (im *Import) refuseTokensOfOthers(ctx context.Context, rows []*Row, onPage 
 	return true, nil
 }
 
-func refuseUnlessOwner(rows []*Row, holder string) {
+func markOtherOwner(rows []*Row, holder string) {
 	for _, r := range rows {
-		if !r.isSettled() && holder != r.storedAccount {
-			r.settle(Refused, fmt.Sprintf("account %s has a token with this serial number: first remove it there, or have officers reset it", holder))
+		if r.otherOwner == "" && holder != r.storedAccount {
+			r.otherOwner = holder
 		}
 	}
 }
