@@ -18,12 +18,32 @@ var (
 	mailNames      = []string{"email", "mail"}
 	otherMailNames = []string{"email address", "mail address", "email address [required]", "primary email", "e-mail-adresse"}
 	idNames        = []string{"objectGUID", "entryUUID"}
+
+	// lastLoginNames and translatedUserNames count only in a table that has none of the names above.
+	lastLoginNames = []string{
+		"benutzerprinzipalname", "nom d'utilisateur principal", "nom d’utilisateur principal",
+		"nombre principal de usuario", "ユーザー プリンシパル名", "sign-in name", "profile.login", "okta username",
+	}
+	translatedUserNames = []string{
+		"nom d'utilisateur", "nom d’utilisateur", "nombre de usuario", "nome utente", "nome de usuário",
+		"gebruikersnaam", "användarnamn", "nazwa użytkownika", "имя пользователя", "ユーザー名", "用户名",
+	}
+)
+
+var (
+	isAccountHeading = MatchColumnNames(AccountColumn())
+	// isVagueHeading matches the headings under which programs put logins, full names or their own IDs.
+	isVagueHeading = MatchColumnNames([]string{"user", "owner", "user id"})
+	// isNameHeading matches the headings under which they put logins or full names.
+	isNameHeading = MatchColumnNames(
+		append([]string{"user name", "account name", "benutzername"}, translatedUserNames...))
 )
 
 // AccountColumn returns the names that a table's account column may have, most preferred first, for use in a Header.
 // Add new names at the end. Otherwise, a file that is already in use could be read from a different column.
 func AccountColumn() []string {
-	return slices.Concat(loginNames, mailNames, otherLoginNames, otherMailNames, idNames)
+	return slices.Concat(loginNames, mailNames, otherLoginNames, otherMailNames, idNames,
+		lastLoginNames, translatedUserNames)
 }
 
 // MailColumn returns the names of the column with a person's address, for a Header.
@@ -56,7 +76,7 @@ func (t *Table) chooseAccountColumn(choice *AccountChoice) error {
 	}
 	rows := t.sampleRows()
 	name := t.header.Cells[best]
-	rivals := t.findRivals(best, rows, t.hasNoLogins(best, rows) || t.isVagueAndMostly(best, rows, numberOrUUID.MatchString))
+	rivals := t.findRivals(best, rows)
 	if len(rivals) == 0 {
 		return nil
 	}
@@ -82,7 +102,7 @@ func (t *Table) takeOnlyPlausibleColumn(rows []Row) error {
 		return fmt.Errorf("the column %q seems to have no logins, and the account could be in %q; name its column with --account-column", best, rivals)
 	}
 	chosen, column := plausible[0], t.header.findCell(plausible[0])
-	for _, other := range t.findRivals(column, rows, t.isVagueAndMostly(column, rows, numberOrUUID.MatchString)) {
+	for _, other := range t.findRivals(column, rows) {
 		if !t.hasNoLogins(t.header.findCell(other), rows) && !isSecondNameInDirectory(chosen, other) {
 			return fmt.Errorf("the columns %q and %q could both have the account, and they differ; choose one with --account-column", chosen, other)
 		}
@@ -105,17 +125,29 @@ func isSecondNameInDirectory(chosen, other string) bool {
 }
 
 // findRivals returns the names of the other columns that could hold the account and whose values differ from those in
-// column best, the likeliest first. Email columns count only if withAddresses is true, because a column of login names
-// takes precedence over them.
-func (t *Table) findRivals(best int, rows []Row, withAddresses bool) (rivals []string) {
-	addresses := slices.Concat(mailNames, otherMailNames)
-	names := slices.Concat(loginNames, otherLoginNames, idNames)
-	if withAddresses {
-		names = slices.Concat(loginNames, otherLoginNames, addresses, idNames)
+// column best, the likeliest first. A column that certainly has logins takes precedence over email columns.
+func (t *Table) findRivals(best int, rows []Row) (rivals []string) {
+	heading, lacksLogins := t.header.Cells[best], t.hasNoLogins(best, rows)
+	names := slices.Concat(loginNames, otherLoginNames)
+	if lacksLogins || isVagueHeading(heading) && isMostly(best, rows, numberOrUUID.MatchString) {
+		names = slices.Concat(names, mailNames, otherMailNames)
 	}
+	names = append(names, idNames...)
+	if lacksLogins {
+		names = slices.Concat(names, lastLoginNames, translatedUserNames)
+	}
+
+	var columns []int
 	for _, name := range names {
-		i := t.header.findCell(name)
-		if i >= 0 && slices.ContainsFunc(rows, func(row Row) bool { return row.At(i) != "" && row.At(i) != row.At(best) }) {
+		columns = append(columns, t.header.findCell(name))
+	}
+	if lacksLogins || !isAccountHeading(heading) {
+		columns = append(columns, t.findWorkAddresses(rows)...)
+	}
+
+	for _, i := range columns {
+		differs := func(row Row) bool { return row.At(i) != "" && row.At(i) != row.At(best) }
+		if i >= 0 && slices.ContainsFunc(rows, differs) && !slices.Contains(rivals, t.header.Cells[i]) {
 			rivals = append(rivals, t.header.Cells[i])
 		}
 	}
@@ -128,18 +160,16 @@ var (
 	numberOrUUID = regexp.MustCompile(`^(\d+|[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})$`)
 )
 
-// hasNoLogins reports whether a column named user, owner or userid holds mostly full names or Okta's IDs, and not login
-// names.
+// hasNoLogins reports whether a column with a heading such as "user" or "user name" holds mostly full names or Okta's
+// IDs. Under a heading such as sAMAccountName, a value with a space is still a login.
 func (t *Table) hasNoLogins(column int, rows []Row) bool {
-	return t.isVagueAndMostly(column, rows, func(value string) bool { return strings.Contains(value, " ") || oktaUserID.MatchString(value) })
+	heading := t.header.Cells[column]
+	isNoLogin := func(value string) bool { return strings.Contains(value, " ") || oktaUserID.MatchString(value) }
+	return (isVagueHeading(heading) || isNameHeading(heading)) && isMostly(column, rows, isNoLogin)
 }
 
-// isVagueAndMostly reports whether a column has a vague name (user, owner or userid), and matches is true for more than
-// half of its values.
-func (t *Table) isVagueAndMostly(column int, rows []Row, matches func(string) bool) bool {
-	if !slices.Contains([]string{"user", "owner", "userid"}, normalizeName(t.header.Cells[column])) {
-		return false
-	}
+// isMostly reports whether matches is true for more than half of a column's values.
+func isMostly(column int, rows []Row, matches func(string) bool) bool {
 	count := 0
 	for _, row := range rows {
 		if matches(row.At(column)) {

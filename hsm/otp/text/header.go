@@ -1,6 +1,7 @@
 package text
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,6 +29,7 @@ var ErrNoHeader = errors.New("no line names its columns")
 
 func findHeader(content []byte, h Header) (*Table, error) {
 	var best *Table
+	var byAddress *Table // the widest row with a heading such as "Work Email"; it counts only if there is no best
 	var tooLong error
 	for _, separator := range separators {
 		s := rowSplitter{rest: content, separator: separator}
@@ -41,21 +43,29 @@ func findHeader(content []byte, h Header) (*Table, error) {
 				break
 			}
 			t := &Table{body: s, header: row, columnIndex: h.findColumns(row)}
-			isHeader := h.hasNeededColumns(t.columnIndex) && !isItemOfWordList(row, above) && !slices.ContainsFunc(row.Cells, isAddress)
-			if isHeader && t.hasBetterHeaderThan(best) {
+			isWider := byAddress == nil || len(row.Cells) > len(byAddress.header.Cells)
+			switch {
+			case isItemOfWordList(row, above), slices.ContainsFunc(row.Cells, isAddress):
+			case h.hasNeededColumns(t.columnIndex) && t.hasBetterHeaderThan(best):
 				best = t
+			case isWider && slices.ContainsFunc(row.Cells, IsWorkAddressHeading):
+				byAddress = t
 			}
 			above = append(above, row)
 		}
 	}
 
-	switch {
-	case best == nil && tooLong != nil:
-		return nil, tooLong
-	case best == nil:
-		return nil, fmt.Errorf("%w; within its first %d rows, it needs a header with %s", ErrNoHeader, maxHead, h.describeNeeds())
+	if best = cmp.Or(best, byAddress); best != nil {
+		best.takeWorkAddressAsAccount(h)
+		if h.hasNeededColumns(best.columnIndex) {
+			return best, nil
+		}
 	}
-	return best, nil
+	if tooLong != nil {
+		return nil, tooLong
+	}
+	return nil, fmt.Errorf("%w; within its first %d rows, it needs a header with %s",
+		ErrNoHeader, maxHead, h.describeNeeds())
 }
 
 // normalizeName makes names equal that differ only in how they are written.

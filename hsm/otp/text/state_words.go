@@ -37,9 +37,11 @@ var (
 		отключен заблокирован уволен 無効 退職 禁用 离职`)
 	missingTokens = newWordSet("lost stolen")
 
-	// passingStates are temporary states in which a person still counts as active, such as Okta's and Duo's.
+	// passingStates are temporary states in which a person still counts as active, such as Okta's and Duo's, and
+	// the kinds of contract that personnel systems call an employment status.
 	passingStates = newWordSet(`locked locked-out staged provisioned pending-user-action recovery password-reset
-		password-expired bypass new invited pending pending-activation onboarding`)
+		password-expired bypass new invited pending pending-activation onboarding
+		full-time part-time contractor intern probation vollzeit teilzeit probezeit`)
 )
 
 // stateColumns lists the columns that are known to mark a person or a token as disabled, and how each does so. Its
@@ -77,10 +79,11 @@ var (
 	statusOrRegion = regexp.MustCompile(`^(state|état|etat|estado|stato)$`)
 
 	// otherTopic matches columns whose "disabled" is about something else than the person. Those whose two-factor
-	// authentication is disabled are the very people to invite.
+	// authentication is disabled are the very people to invite. The last line has columns of Strongroom's own CSV.
 	otherTopic = regexp.MustCompile(`passw|pwd|kennwort|mfa|2fa|2sv|twofactor|multifactor|strongauth|enrol|sync|` +
 		`licen[sc]|marital|veteran|disability|invitation|protect|lockout|lockedout|statuschange|limit|` +
-		`^shadowinactive$|(sur|last|first|given|family)name`)
+		`^shadowinactive$|(sur|last|first|given|family)name|` +
+		`^(factor|usedat|inviteduntil|textsonly|notsignedin)$`)
 
 	// leavingTopic and statusTopic match columns that probably say who is disabled.
 	leavingTopic = regexp.MustCompile(`disab|deact|inact|suspen|block|delet|terminat|termdate|expir|leav|left|exit|` +

@@ -49,6 +49,7 @@ func NewTable(content []byte, h Header) (*Table, error) {
 	if err := t.chooseAccountColumn(h.Account); err != nil {
 		return nil, err
 	}
+	t.takeWorkAddressAsEmail(h)
 	if err := errors.Join(t.checkRowsAboveHeader(content, h), t.checkAndNoteColumns(h)); err != nil {
 		return nil, err
 	}
