@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/hsm/otp/text"
 )
 
@@ -30,6 +31,14 @@ func checkNameFromFile(s string) error {
 		return fmt.Errorf("its account's name is damaged: %w", err)
 	}
 	return checkAccountName(s)
+}
+
+// parseAccountCell returns the name in a table's cell, without the escaping of Strongroom's own CSV.
+func parseAccountCell(cell string) (string, error) {
+	if name := spreadsheet.UnescapeCell(cell); name != cell {
+		return name, checkAccountName(name)
+	}
+	return cell, checkNameFromFile(cell)
 }
 
 var (

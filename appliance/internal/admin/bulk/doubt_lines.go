@@ -17,15 +17,19 @@ var (
 	// personsName matches Ann Berg and Ann van Berg.
 	personsName = regexp.MustCompile(`^[\p{Lu}\p{Lo}][\pL'.,-]*(( (v[ao]n|de[lnr]?|d[aiu]|l[ae]))* ` +
 		`[\p{Lu}\p{Lo}][\pL'.-]*)*$`)
-	underline = regexp.MustCompile(`^\s*[-=]{2,}\s*$`)
+	innerCapital = regexp.MustCompile(`^\S+\p{Lu}\S*$`)
+	underline    = regexp.MustCompile(`^\s*[-=]{2,}\s*$`)
 )
 
 // otherColumnNames are headers that are read as no column, and that hardly anybody has as a name.
-var otherColumnNames = strings.Fields(`name names users accounts usernames logins emails id employee employees
-	employee-id display-name full-name staff people members leavers length column1 samid dn cn alias identity usename
-	rolname benutzer mitarbeiter konto kennung personalnummer utilisateur utilisateurs identifiant compte nom courriel
-	usuario usuarios usuário cuenta nombre correo utente gebruiker gebruikersnaam användarnamn użytkownik
-	логин пользователь ユーザー名 用户名`)
+var otherColumnNames = strings.Fields(`name names users accounts usernames logins emails employee employees
+	employee-id employee-number display-name full-name mail-nickname login-id staff leavers length column1
+	benutzer mitarbeiter konto kennung personalnummer utilisateur utilisateurs identifiant courriel
+	usuario usuarios usuário gebruiker użytkownik логин пользователь`)
+
+// firstLineColumnNames are headers that can also be logins or initials. They are in doubt only in the first line.
+var firstLineColumnNames = strings.Fields(`id dn cn samid netid alias identity usename rolname people members
+	compte nom cuenta nombre correo utente`)
 
 // systemAccounts show that a list has all accounts of a domain or a machine, and so the disabled ones too.
 var systemAccounts = []string{"krbtgt", "defaultaccount", "wdagutilityaccount", "daemon", "nobody", "www-data"}
@@ -35,12 +39,13 @@ const unlikeOthers = "it is unlike the other names, and may be a title or a foot
 // doubtPlainLines marks each line of a list without a header that is anything but a plain login or address.
 func doubtPlainLines(names []Name, content []byte) {
 	isColumnName := text.MatchColumnNames(slices.Concat(accountColumn, otherColumnNames))
-	isFirstUnderlined := len(names) > 1 && underline.Match(findLine(content, names[0].Line+1))
+	isFirstAHeader := text.MatchColumnNames(firstLineColumnNames)(names[0].Account) ||
+		len(names) > 1 && underline.Match(findLine(content, names[0].Line+1))
 
 	for i, name := range names {
 		isAtEnd := i == 0 || i == len(names)-1
 		switch foreign := foreignToLogins.FindString(name.Account); {
-		case name.Account != "mail" && isColumnName(name.Account), i == 0 && isFirstUnderlined: // Unix has a user mail
+		case name.Account != "mail" && isColumnName(name.Account), i == 0 && isFirstAHeader: // Unix has a user mail
 			names[i].doubt = "it looks like a header, which --account-column can name"
 		case foreign == " ":
 			names[i].doubt = "it has a space, so it may be a sentence or several columns"
@@ -72,8 +77,14 @@ func doubtRemarks(names []Name, isAlone map[int]bool) {
 	}
 }
 
-// isOnlyCapitalised reports whether a name is written like a title, and no other name of its list is.
+// isOnlyCapitalised reports whether a name is written like a title, and no other name of its list is. A word with
+// inner capitals, such as JSmith, is a login, unless all the others are addresses.
 func isOnlyCapitalised(name Name, names []Name) bool {
+	isNoAddress := func(s string) bool { return !strings.Contains(s, "@") }
+	if innerCapital.MatchString(name.Account) && !isOnlyMatch(name, names, isNoAddress) {
+		return false
+	}
+
 	isCapitalised := func(s string) bool { return personsName.MatchString(s) && !strings.Contains(s, ".") }
 	return len(names) > 1 && isOnlyMatch(name, names, isCapitalised)
 }

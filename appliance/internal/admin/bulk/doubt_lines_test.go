@@ -49,6 +49,8 @@ func TestOutputOfAProgramStopsTheWholeList(t *testing.T) {
 		{"a script's end", 3, "ann\nben\nDone\n"},
 		{"a title in Finnish", 1, "Käyttäjät\nann\nben\n"},
 		{"a title in Japanese", 1, "社員一覧\nann\nben\n"},
+		{"a header above addresses", 1, "ManagerEmail\na@x\nb@x\n"},
+		{"a sorted header", 2, "ann\nName\nzoe\n"},
 		{"zbarimg", 1, "otpauth://totp/hush?secret=GEZDGNBVGY3TQOJQ\n"},
 	} {
 		invited, said := readForInvitation(t, c.file, text.StateChoice{})
@@ -62,6 +64,11 @@ func TestOutputOfAProgramStopsTheWholeList(t *testing.T) {
 func TestHonestListsAndTablesOfProgramsGiveTheirPeople(t *testing.T) {
 	for _, c := range [][2]string{
 		{"ann\nm.o'hara\njürgen-b\n0815\nb+x@acme.example\n", "ann m.o'hara jürgen-b 0815 b+x@acme.example"},
+		{"ABerg\nben\ncy\n", "ABerg ben cy"},
+		{"ann\nben\nMcKay\n", "ann ben McKay"},
+		{"ABERG\nBROTH2\n", "ABERG BROTH2"},
+		{"Ann\nBRoth\n", "Ann BRoth"},
+		{"bk\ndn\nid\nsamid\nworkmail\nzw\n", "bk dn id samid workmail zw"},
 		{"Ann\nBen\n", "Ann Ben"},
 		{"田中\n佐藤\n", "田中 佐藤"},
 		{"ann\nOld Timer\nben\n", "ann ben"},

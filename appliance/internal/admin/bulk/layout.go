@@ -119,7 +119,9 @@ func findSingleHeader(rows []text.Row) (string, error) {
 		if parts := strings.FieldsFunc(value, isSeparator); len(parts) > 1 && slices.ContainsFunc(parts, isHeader) {
 			return "", fmt.Errorf("line %d has several columns in one cell; split them with \"Text to Columns\", or give the original CSV", row.Line)
 		}
-		if !isHeader(value) {
+		isNextAnAddress := i+1 < len(rows) && strings.Contains(rows[i+1].At(0), "@")
+		isAddressHeader := isNextAnAddress && text.IsWorkAddressHeading(value)
+		if !isHeader(value) && !isAddressHeader {
 			continue
 		}
 		isAboveAddresses := i+1 < len(rows) && !slices.ContainsFunc(rows[i+1:], func(r text.Row) bool { return !strings.Contains(r.At(0), "@") })

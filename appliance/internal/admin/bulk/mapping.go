@@ -113,7 +113,8 @@ func (m *Mapping) addEntry(from, to string) error {
 	if err := text.Damage(from); err != nil {
 		return fmt.Errorf("its %s is damaged: %w", m.By, err)
 	}
-	if err := checkNameFromFile(to); to != "" && err != nil {
+	to, err := parseAccountCell(to)
+	if to != "" && err != nil {
 		return err
 	}
 	if before, twice := m.To[from]; twice && before != to {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/account"
@@ -67,7 +68,10 @@ func parseList(raw []byte, choice *text.AccountChoice, state *text.StateChoice) 
 	if err != nil {
 		return nil, err
 	}
-	r := &listReader{table: t, list: List{Notes: notes}, index: map[[2]string]int{}, notInUse: map[string]string{}, isAlone: map[int]bool{}}
+	r := &listReader{
+		table: t, list: List{Notes: notes},
+		index: map[[2]string]int{}, disabled: map[string]Name{}, isAlone: map[int]bool{},
+	}
 	for row, err := range t.Rows() {
 		if err != nil {
 			return nil, err
@@ -85,7 +89,7 @@ type listReader struct {
 	list  List
 
 	index    map[[2]string]int // in list.Names, by account and credential
-	notInUse map[string]string // by account in lower case
+	disabled map[string]Name   // by account in lower case: a line that marks it as disabled
 	isAlone  map[int]bool      // by line: it has only one value
 	repeated int
 }
@@ -110,12 +114,17 @@ func (r *listReader) addRow(row text.Row) error {
 	case len(name.Credential) > account.MaxID || strings.ContainsFunc(name.Credential, unicode.IsControl):
 		return errors.New("its credential column doesn't hold a valid credential id")
 	}
-	if err := checkNameFromFile(name.Account); err != nil {
+
+	var err error
+	if name.Account, err = parseAccountCell(name.Account); err != nil {
 		return err
 	}
+	name.Address = spreadsheet.UnescapeCell(name.Address)
 	if _, err := row.CheckInUse(); err != nil {
-		r.notInUse[strings.ToLower(name.Account)] = err.Error()
+		name.notInUse = err.Error()
+		r.disabled[strings.ToLower(name.Account)] = name
 	}
+
 	key := [2]string{name.Account, name.Credential}
 	if i, isRepeated := r.index[key]; isRepeated {
 		r.repeated++
@@ -148,7 +157,10 @@ func (r *listReader) finish(content []byte) (*List, error) {
 		return nil, errors.New("there is no account in the file")
 	}
 	for i, name := range list.Names {
-		list.Names[i].notInUse = r.notInUse[strings.ToLower(name.Account)]
+		if other, isDisabled := r.disabled[strings.ToLower(name.Account)]; isDisabled && name.notInUse == "" {
+			list.Names[i].notInUse = fmt.Sprintf("line %d has the same account, and %s; "+
+				"remove that line if it is outdated", other.Line, other.notInUse)
+		}
 	}
 
 	if list.LacksHeader = r.table.Name("account") == ""; list.LacksHeader {

@@ -95,7 +95,7 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 		}
 		name, wrong := line.Get("account"), line.Err
 		if wrong == nil {
-			wrong = checkNameFromFile(name)
+			name, wrong = parseAccountCell(name)
 		}
 		if wrong == nil {
 			name, wrong = o.logins.findAccount(name)
@@ -103,7 +103,7 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 		row := byAccount[name]
 		if row == nil {
 			row = &Row{Row: len(rows) + 1, Line: line.Line}
-			if rows = append(rows, row); checkNameFromFile(name) == nil {
+			if rows = append(rows, row); wrong == nil || checkNameFromFile(name) == nil {
 				row.Account, byAccount[name] = name, row
 				names.noteAmbiguousName(row)
 			}

@@ -16,6 +16,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/platform"
+	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/people/letters"
@@ -154,7 +155,8 @@ func (f *linkFile) parseRow(row text.Row) (printedLink, error) {
 	if !ok {
 		return printedLink{}, errors.New("its link is damaged, or is for another kind of invitation")
 	}
-	l := printedLink{Account: link.Account, Address: row.Get("address"), Link: wire.NewSecret(row.Get("link"))}
+	address := spreadsheet.UnescapeCell(row.Get("address"))
+	l := printedLink{Account: link.Account, Address: address, Link: wire.NewSecret(row.Get("link"))}
 	for column, at := range map[string]*time.Time{"expires_at": &l.ExpiresAt, "mailed_at": &l.MailedAt} {
 		if cell := row.Get(column); cell != "" && at.UnmarshalText([]byte(cell)) != nil {
 			return l, errors.New("a time isn't like 2026-07-01T08:00:00Z")

@@ -7,6 +7,7 @@ import (
 	"regexp"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/hsm/otp/text"
@@ -79,7 +80,8 @@ func parsePrintedTable(content []byte) (found []printedToken) {
 		if err != nil || row.Err != nil {
 			return nil
 		}
-		found = append(found, printedToken{Account: row.Get("account"), Invitation: wire.NewSecret(row.Get("invitation"))})
+		account := spreadsheet.UnescapeCell(row.Get("account"))
+		found = append(found, printedToken{Account: account, Invitation: wire.NewSecret(row.Get("invitation"))})
 	}
 	return found
 }

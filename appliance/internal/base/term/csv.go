@@ -13,7 +13,7 @@ func (t *Terminal) WriteCSV(rows ...[]string) error {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = spreadsheet.EscapeCell(cell)
+			cells[i] = spreadsheet.EscapeReversibly(cell)
 			if IsTerminal(t.Out) {
 				cells[i] = Escape(cells[i])
 			}
