@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
@@ -82,7 +83,8 @@ func parseList(content []byte) (*List, error) {
 
 func parseLink(row text.Row) (machine.Link, error) {
 	link := machine.Link{
-		Account: removeApostrophe(row.Get("account")), Person: strings.ToLower(row.Get("person")), Replaces: strings.ToLower(row.Get("replaces")),
+		Account: spreadsheet.UnescapeCell(row.Get("account")),
+		Person:  strings.ToLower(row.Get("person")), Replaces: strings.ToLower(row.Get("replaces")),
 	}
 	if link.Person == retireWord {
 		link.Person = deriveRetiredID(link.Account)
@@ -103,12 +105,4 @@ func parseLink(row text.Row) (machine.Link, error) {
 func deriveRetiredID(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	return fmt.Sprintf("retired-%x", sum[:16])
-}
-
-// removeApostrophe undoes what keeps a spreadsheet from running a name as a formula.
-func removeApostrophe(cell string) string {
-	if name, has := strings.CutPrefix(cell, "'"); has && name != "" && strings.ContainsAny(name[:1], "=+-@# ") {
-		return name
-	}
-	return cell
 }
