@@ -21,7 +21,7 @@ const (
 		`pro|prof[ei]ss?ional|professionnel(le)?|travail|principale?|trabajo|trabalho|laboral|empresa|corporativo|` +
 		`aziendale|lavoro|werk|zakelijke?|arbete|jobb|työ|służbowy|рабочая|会社|工作`
 
-	qualifiers = `(` + addressWords + `|` + ownWords + `|[–/\[\]])*`
+	qualifiers = `(` + addressWords + `|` + ownWords + `|[–（）/\[\]])*`
 )
 
 var workAddressHeading = regexp.MustCompile(`^` + qualifiers + `((` + mailWords + `)` + qualifiers + `)+$`)
@@ -75,7 +75,7 @@ func (t *Table) takeWorkAddressAsEmail(h Header) {
 // findWorkAddresses returns the columns that hold work addresses, by their headings and by their values.
 func (t *Table) findWorkAddresses(rows []Row) (columns []int) {
 	for i, heading := range t.header.Cells {
-		if IsWorkAddressHeading(heading) && hasIndividualAddresses(i, rows) {
+		if IsWorkAddressHeading(heading) && (len(rows) == 0 || hasIndividualAddresses(i, rows)) {
 			columns = append(columns, i)
 		}
 	}

@@ -136,7 +136,7 @@ func (h Header) hasNeededColumns(at map[string]int) bool {
 // it looks like a header.
 func isItemOfWordList(row Row, above []Row) bool {
 	return len(row.Cells) == 1 && slices.ContainsFunc(above, func(r Row) bool {
-		return !r.comment && !strings.ContainsAny(strings.Join(r.Cells, " "), " =")
+		return !r.comment && !isRule(r) && !strings.ContainsAny(strings.Join(r.Cells, " "), " =")
 	})
 }
 

@@ -65,6 +65,10 @@ func TestColumnsOfExportsAreJudgedByTheirValues(t *testing.T) {
 		{file: "Anzeigename,Benutzerprinzipalname\nAnn Berg,a@x\n", invited: "a@x"},
 		{file: "Nom d’utilisateur,Courriel\nann,a@x\n", invited: "ann/a@x"},
 		{file: "Nom d’utilisateur,Email\nann,a@x\n", invited: "a@x/a@x"},
+		{file: "PrimarySmtpAddress\n", said: "there is no account"},
+		{file: "Name,Work Email\n", said: "there is no account"},
+		{file: "```csv\nWork Email\na@x\n```\n", invited: "a@x/a@x"},
+		{file: "氏名,メール（会社）\n田中,a@x\n", invited: "a@x/a@x"},
 		{file: "login,Employment Status\nann,Full-Time\nben,Contractor\ncy,Terminated\n", invited: "ann ben"},
 		{file: "login,enabled\nann,yes\nAnn,no\n", said: `line 2, "ann" is left out as disabled: line 3 has the same`},
 	} {

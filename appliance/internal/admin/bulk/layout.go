@@ -120,7 +120,7 @@ func findSingleHeader(rows []text.Row) (string, error) {
 			return "", fmt.Errorf("line %d has several columns in one cell; split them with \"Text to Columns\", or give the original CSV", row.Line)
 		}
 		isNextAnAddress := i+1 < len(rows) && strings.Contains(rows[i+1].At(0), "@")
-		isAddressHeader := isNextAnAddress && text.IsWorkAddressHeading(value)
+		isAddressHeader := (isNextAnAddress || len(rows) == 1) && text.IsWorkAddressHeading(value)
 		if !isHeader(value) && !isAddressHeader {
 			continue
 		}
