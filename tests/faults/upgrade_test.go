@@ -43,7 +43,20 @@ func TestARollingUpgrade(t *testing.T) {
 	load.await(20)
 	t.Logf("%d codes were answered meanwhile", len(load.end()))
 
+	m.drillWithReleaseBefore(t)
 	m.goBackTooLate(t, m.r.Chassis[0])
+}
+
+// drillWithReleaseBefore forgets to upgrade the safe's machine. That must not count as a failed drill.
+func (m *manual) drillWithReleaseBefore(t *testing.T) {
+	t.Helper()
+	config := m.r.ClientConfig(t, m.r.Rack.Operator(), "")
+	said := rig.Shell(t, m.programs, fmt.Sprintf(`./%[1]s backup make new.backup --client-config %[2]q
+		! ./%[1]s backup verify new.backup --client-config %[2]q --safe %[3]q <%[4]q`,
+		oldProgram, config, m.r.Safe.ConfigFile(), m.r.Safe.SOPINFile()))
+	if !strings.Contains(said, "Upgrade Strongroom on this machine") || !strings.Contains(said, "verdict stays as it is") {
+		t.Errorf("the drill doesn't blame its own release:\n%s", said)
+	}
 }
 
 // imitateReleaseBefore writes a script that runs this program with a lower level. TestInteropUpgradeFromTheLastRelease has the real one.

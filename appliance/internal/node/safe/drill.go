@@ -94,6 +94,11 @@ func (s *Safe) RunDrill(ctx context.Context, d *Drill, bucket *config.Backup, na
 
 	var sample seedSample
 	contents, err := s.readBackup(ctx, d.Files, sample.addRecord)
+	if contents != nil && contents.Level > machine.Known { // its records would look damaged
+		d.IsInconclusive = true
+		return fmt.Errorf("the backup has feature level %d, and this program knows %d. "+
+			"Upgrade Strongroom on this machine, and run the drill again", contents.Level, machine.Known)
+	}
 	if err != nil {
 		return err
 	}
