@@ -21,10 +21,11 @@ import (
 const lastRelease = "d6fdcf03"
 
 // TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
-// through the portals, help desks and RADIUS connectors of both releases. No right code or passkey is refused, and no code is charged twice.
+// through the connectors of both releases. No right code or passkey is refused, and no code is charged twice.
 func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	m := openEarlierRack(t, buildLastRelease)
 	x, earlier := m.r.Tenant(t), filepath.Join(m.programs, oldProgram)
+	tools := prepareTools(t, m.r, earlier)
 	users := startUsers(t, x, earlier)
 	defer users.stop()
 	followOn := func(block string, nodes ...*firmwaresim.Chassis) {
@@ -40,6 +41,7 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	last, others := m.r.Chassis[leader], []*firmwaresim.Chassis{m.r.Chassis[(leader+1)%3], m.r.Chassis[(leader+2)%3]}
 	m.follow(t, "block:upgrade-check", nil)
 	users.awaitTurns(3)
+	tools.useBothReleases()
 	exportWithoutNode(t, m.r, others[0])
 	followOn("block:upgrade-node", others...)
 
@@ -53,6 +55,7 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	if level := m.readLevel(t); level != machine.Known-1 {
 		t.Fatalf("the feature level is %d, and a node doesn't know it", level)
 	}
+	tools.useBothReleases()
 	repeatFirstTries := sendFirstTries(t, x)
 
 	// The operator forgets the module's service. The level rises all the same, and the node works with the earlier module.
@@ -68,7 +71,9 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	rig.Check(t, last.AwaitReady(rig.Deadline(t, rig.Patience)))
 
 	repeatFirstTries()
-	users.awaitTurns(20)
+	tools.useBothReleases()
+	tools.upgradeKeepers()
+	users.awaitTurns(6)
 	m.goBackTooLate(t, others[0])
 	users.awaitTurns(3)
 }

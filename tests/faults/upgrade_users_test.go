@@ -35,8 +35,8 @@ type users struct {
 // signIn is one turn of a user. It ends the user's subtest if something is wrong. Turns count from 0.
 type signIn func(t *testing.T, turn int)
 
-// restBetweenTurns keeps the load at some tens of requests a second.
-const restBetweenTurns = 200 * time.Millisecond
+// Users rest longer after a slow turn, so that they leave a small machine enough CPU time for the upgrade.
+const minRest, maxRest = 200 * time.Millisecond, 1500 * time.Millisecond
 
 // startUsers starts the connectors of the earlier program and of this one, and their users. Call stop before the test returns.
 func startUsers(t *testing.T, x *rig.Tenant, earlier string) *users {
@@ -49,6 +49,11 @@ func startUsers(t *testing.T, x *rig.Tenant, earlier string) *users {
 		ways[release+" help desk"] = c.suspendAtDesk()
 		ways[release+" RADIUS"] = c.answerChallenge()
 		ways[release+" RADIUS with a saved code"] = c.repeatSavedCode()
+		ways[release+" single sign-on"] = c.signInToApplication(program != earlier)
+		ways[release+" agent"] = c.verifyAtAgent()
+		ways[release+" PAM"] = c.answerPAM()
+		ways[release+" privacyIDEA"] = c.verifyAsPlugin()
+		ways[release+" SIEM"] = c.followLog()
 	}
 	u := &users{t: t, turns: map[string]*atomic.Int64{}}
 	for name, way := range ways {
@@ -57,8 +62,9 @@ func startUsers(t *testing.T, x *rig.Tenant, earlier string) *users {
 		u.group.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				for ; !u.stopped.Load(); turns.Add(1) {
+					began := time.Now()
 					way(t, int(turns.Load()))
-					time.Sleep(restBetweenTurns)
+					time.Sleep(min(minRest+8*time.Since(began), maxRest))
 				}
 				t.Logf("%d turns", turns.Load())
 			})
@@ -173,17 +179,23 @@ func (c connectors) repeatSavedCode() signIn {
 	}
 }
 
-func (c connectors) signInAtPortal() signIn {
-	p, code := c.addPerson()
+// startPortal returns the portal's URL. tables is the end of its configuration.
+func (c connectors) startPortal(tables string) string {
 	address := rig.FreeAddress(c.tenant.T())
 	c.startConnector("portal", c.tenant.Frontend, fmt.Sprintf(`listen = %q
 url = "http://%[1]s"
 company = "ACME"
 help = "us"
 secret_file = "secret"
-%s`, address, c.directory.Table()))
+%s`, address, c.directory.Table()+tables))
+	return "http://" + address
+}
+
+func (c connectors) signInAtPortal() signIn {
+	p, code := c.addPerson()
+	portal := c.startPortal("")
 	return func(t *testing.T, turn int) {
-		b := openSite(t, "http://"+address)
+		b := openSite(t, portal)
 		b.submitForm("/", url.Values{"user": {p.Account}, "password": {rig.Password}})
 		b.submitForm("/step/code", url.Values{"code": {code(turn)}})
 		if !b.isSignedIn() {
@@ -232,5 +244,9 @@ func (b *browser) readPage(response *http.Response, err error) {
 	rig.Check(b.t, err)
 	if b.page = string(page); response.StatusCode != http.StatusOK {
 		b.t.Fatalf("%s answers %s: %s", response.Request.URL.Path, response.Status, page)
+	}
+
+	if onward, isRedirect := strings.CutPrefix(response.Header.Get("Refresh"), "0; url="); isRedirect {
+		b.readPage(b.client.Get(onward))
 	}
 }
