@@ -22,13 +22,18 @@ var releaseCommits = map[string]string{
 // verifiersVariable names a folder with the verifier of each release, under its version.
 const verifiersVariable = "STRONGROOM_EARLIER_VERIFIERS"
 
-// TestInteropEarlierVerifiersVerifyNewExports gives the real verifiers each export that a life has made: from the
-// node before and after deletions and restores, by a keeper, and from the SQL archive.
 func TestInteropEarlierVerifiersVerifyNewExports(t *testing.T) {
 	if os.Getenv(verifiersVariable) == "" {
 		t.Setenv(verifiersVariable, buildEarlierVerifiers(t))
 	}
 
+	t.Run("years", verifyExportsOfYears)
+	t.Run("level-8", verifyExportsOfLevel8)
+}
+
+// verifyExportsOfYears gives the real verifiers each export that a life has made: from the node before and after
+// deletions and restores, by a keeper, and from the SQL archive.
+func verifyExportsOfYears(t *testing.T) {
 	rig.RunAt(t, lifeBegins, func() {
 		l := startLife(t, 0)
 		l.startArchive()
@@ -53,7 +58,7 @@ func buildEarlierVerifiers(t *testing.T) (folder string) {
 	folder = t.TempDir()
 	for version, commit := range releaseCommits {
 		rig.Shell(t, "../../../tests", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"
-			go build -C "$dir" -o %q ./appliance/cmd/strongroom-verify`,
+			go build -C "$dir" -trimpath -o %q ./appliance/cmd/strongroom-verify`,
 			t.TempDir(), commit, filepath.Join(folder, version)))
 	}
 	return folder

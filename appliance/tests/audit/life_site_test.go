@@ -25,11 +25,11 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// site.Start runs a rack of one node, a directory, the portal and RADIUS. The node is the real program, because only that
+// startSite runs a rack of one node, a directory, the portal and RADIUS. The node is the real program, because only that
 // has a safe, and can be restored.
-func (l *life) startSite(t testing.TB) {
+func (l *life) startSite(t testing.TB, clientTables string) {
 	l.Site = site.New(t, site.Config{Company: true, PortalTables: func(*rig.Directory) string {
-		return lifeClientTables
+		return clientTables
 	}})
 	l.Directory = rig.StartOpenLDAP(l.T, "")
 	l.Directory.SetPolicy("pwdMaxAge", "0")

@@ -106,15 +106,15 @@ var lifeSteps = []lifeStep{
 	{"an audit", 2, (*life).audit},
 }
 
-// startLife needs a test under rig.RunAt.
-func startLife(t *testing.T, seed uint64) *life {
+// startLife needs a test under rig.RunAt. clientTables gives the portal more OpenID clients.
+func startLife(t *testing.T, seed uint64, clientTables ...string) *life {
 	l := &life{random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), slot: time.Now().UTC().Truncate(slotLength)}
 	t.Cleanup(func() {
 		if t.Failed() || os.Getenv(site.SeedVariable) != "" {
 			t.Logf("the life of %s=%d:\n%s", site.SeedVariable, seed, strings.Join(l.story, "\n"))
 		}
 	})
-	l.startSite(t)
+	l.startSite(t, lifeClientTables+strings.Join(clientTables, ""))
 	l.admit("auditor/" + archiver)
 	l.admitKeepers()
 	l.fetchPolicy()
