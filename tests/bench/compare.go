@@ -49,6 +49,9 @@ func measureBesideVault(ctx context.Context, o options, dir string) (err error) 
 		if err != nil {
 			return err
 		}
+		for _, c := range rack.Chassis {
+			p.metrics = append(p.metrics, c.MetricsAddr())
+		}
 		products = append(products, p)
 	}
 

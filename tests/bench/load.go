@@ -19,6 +19,7 @@ type measurement struct {
 	latencies []time.Duration // sorted
 	outcomes  map[string]int
 	cpu       cpuTimes
+	allocated allocations // zero if they weren't counted
 }
 
 // add adds a later run.

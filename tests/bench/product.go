@@ -22,6 +22,7 @@ type product struct {
 	tls       *tls.Config
 	header    string // that each request has besides, with the end of its line
 	processes cpuClocks
+	metrics   metricsAddresses // of the nodes whose allocations are counted
 	enrol     func(c *conn, account, uri string) error
 	verify    func(c *conn, account, code string) (accepted bool, err error)
 
@@ -102,9 +103,13 @@ func (p *product) each(
 	if err := dialling.Wait(); err != nil {
 		return nil, err
 	}
-	return run(ctx, callers, len(accounts), time.Hour, p.processes, func(_ context.Context, caller, request int) (string, error) {
+
+	ask := func(_ context.Context, caller, request int) (string, error) {
 		a := accounts[request]
 		return do(conns[caller*len(p.nodes)+a.node], a)
+	}
+	return p.metrics.countAllocations(ctx, func() (*measurement, error) {
+		return run(ctx, callers, len(accounts), time.Hour, p.processes, ask)
 	})
 }
 

@@ -18,6 +18,9 @@ func p50(m *measurement) float64 { return float64(m.percentile(0.5)) }
 func p99(m *measurement) float64 { return float64(m.percentile(0.99)) }
 func cpu(m *measurement) float64 { return float64(m.totalCPU()) }
 
+func allocatedObjects(m *measurement) float64 { return m.allocated.objects / float64(m.requests) }
+func allocatedBytes(m *measurement) float64   { return m.allocated.bytes / float64(m.requests) }
+
 func busiestCPU(m *measurement) float64 {
 	return float64(m.cpu.sumOfBusiestServer()) / float64(m.requests)
 }
@@ -45,6 +48,9 @@ func (s series) report(name string) {
 	if len(shares) > 0 {
 		fmt.Printf(" %9s  (%s; busiest server %s)",
 			round(s.median(cpu)), strings.Join(shares, ", "), round(s.median(busiestCPU)))
+	}
+	if objects := s.median(allocatedObjects); objects > 0 {
+		fmt.Printf("  %.0f allocations and %.1f KB each", objects, s.median(allocatedBytes)/1000)
 	}
 	fmt.Println()
 }
