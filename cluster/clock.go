@@ -144,26 +144,30 @@ func (r *Raft) ClockOffset() (offset time.Duration, ok bool) {
 // clocks can't be outvoted, so this node then goes by its own, as it was before somebody set it. Else a leader could write
 // an entry of a time to come, which the others refuse.
 func (r *Raft) clusterTime() time.Time {
-	if c := r.compareClocks(); c.heard > 2 {
-		return r.unadjustedTime().Add(c.adjustment + c.steady)
+	c := r.compareClocks()
+	if c.heard > 2 {
+		return c.at.Add(c.steady)
 	}
-	return r.steadyTime()
+	return c.at
 }
 
-// clockComparison has the members' clocks, and this node's adjustment when they were compared.
+// clockComparison has the members' clocks, and this node's steady time when they were compared.
 type clockComparison struct {
 	clockOffsets
-	adjustment time.Duration
+	at time.Time
 }
 
 func (r *Raft) compareClocks() clockComparison {
-	all, now, c := r.latestConfiguration().Servers, time.Now(), clockComparison{adjustment: r.clockAdjustment()}
-	c.own = r.cfg.Clock().Round(0).Sub(r.unadjustedTime()) - c.adjustment
+	all, now, adjustment := r.latestConfiguration().Servers, time.Now(), r.clockAdjustment()
+	wallTime := r.cfg.Clock().Round(0)
+	c := clockComparison{at: r.unadjustedTime().Add(adjustment)}
+	c.own = wallTime.Sub(c.at)
+
 	steady, wall := make([]time.Duration, 1, maxMembers), append(make([]time.Duration, 0, maxMembers), c.own)
 	r.watch.mu.Lock()
 	for _, m := range all {
 		if h, ok := r.watch.reports[string(m.ID)]; ok && string(m.ID) != r.cfg.NodeID && now.Sub(h.at) < pongValidFor {
-			offset := h.offset - c.adjustment
+			offset := h.offset - adjustment
 			steady, wall = append(steady, offset), append(wall, offset+h.step)
 			c.confirmed = c.confirmed || h.clockConfirmed && (c.own-offset).Abs() <= maxClockOffset
 		}

@@ -366,9 +366,10 @@ func (f *fsm) close(flush bool) error {
 
 // progressCounter is a number that grows and can be waited for.
 type progressCounter struct {
-	mu    sync.Mutex // guards what follows
-	at    uint64
-	grown chan struct{} // closed when at grows; nil while nobody waits
+	mu     sync.Mutex // guards what follows
+	at     uint64
+	wakeAt uint64        // the lowest number that is waited for
+	grown  chan struct{} // closed when at reaches wakeAt; nil while nobody waits
 }
 
 func (p *progressCounter) advance(to uint64) {
@@ -378,7 +379,7 @@ func (p *progressCounter) advance(to uint64) {
 		return
 	}
 	p.at = to
-	if p.grown != nil {
+	if p.grown != nil && to >= p.wakeAt {
 		close(p.grown)
 		p.grown = nil
 	}
@@ -399,8 +400,9 @@ func (p *progressCounter) waitFor(ctx context.Context, stop <-chan struct{}, to 
 			return nil
 		}
 		if p.grown == nil {
-			p.grown = make(chan struct{})
+			p.grown, p.wakeAt = make(chan struct{}), to
 		}
+		p.wakeAt = min(p.wakeAt, to)
 		grown := p.grown
 		p.mu.Unlock()
 		select {

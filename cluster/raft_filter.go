@@ -156,6 +156,10 @@ func (r *Raft) trimStoredEntries(q *raft.AppendEntriesRequest) *raft.AppendEntri
 // countAcceptableEntries returns how many of the entries may be stored, and why the next one may not. Raft cuts its log off at
 // the first entry that it doesn't have: it then stores all the following ones again, so they are vetted too.
 func (r *Raft) countAcceptableEntries(q *raft.AppendEntriesRequest) (int, error) {
+	if len(q.Entries) == 0 {
+		return 0, nil
+	}
+
 	now := r.clusterTime().Add(maxClockOffset).UnixMilli() // the leader's may be ahead
 	_, applied := r.fsm.appliedConfiguration()
 	before := []raft.Configuration{applied, r.latestConfiguration()}
