@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash"
 	"regexp"
+	"slices"
 
 	"filippo.io/torchwood"
 	"github.com/cockroachdb/pebble/v2"
@@ -30,7 +31,8 @@ type ledger struct {
 
 	commandHash hash.Hash // hashes the writes of the command that is being applied
 	wrote       bool
-	entry       []byte // JSON of the last entry, kept for reuse
+	scratch     [2 * sha256.Size]byte // used within one method; a local array would escape through commandHash
+	entry       []byte                // JSON of the last entry, kept for reuse
 }
 
 // ledgerRecord is the value of m/log, in CBOR. The tree's edge has a key of its own.
@@ -168,13 +170,14 @@ func (l *ledger) beginCommand() {
 }
 
 func (l *ledger) hashWrite(key, value []byte) {
-	var head [9]byte
-	binary.BigEndian.PutUint32(head[:], uint32(len(key)))
-	binary.BigEndian.PutUint32(head[4:], uint32(len(value)))
+	var hasValue byte
 	if value != nil {
-		head[8] = 1
+		hasValue = 1
 	}
-	l.commandHash.Write(head[:])
+	head := binary.BigEndian.AppendUint32(l.scratch[:0], uint32(len(key)))
+	head = binary.BigEndian.AppendUint32(head, uint32(len(value)))
+
+	l.commandHash.Write(append(head, hasValue))
 	l.commandHash.Write(key)
 	l.commandHash.Write(value)
 	l.wrote = true
@@ -184,10 +187,8 @@ func (l *ledger) endCommand() {
 	if !l.wrote {
 		return
 	}
-	var b [2 * sha256.Size]byte
-	copy(b[:], l.effects[:])
-	l.commandHash.Sum(b[:sha256.Size])
-	l.effects = sha256.Sum256(b[:])
+	earlier := append(l.scratch[:0], l.effects[:]...)
+	l.effects = sha256.Sum256(l.commandHash.Sum(earlier))
 }
 
 // The state keeps log entries until the log's files have them. Those of one Raft batch form one record, a group, keyed by the
@@ -273,9 +274,11 @@ func readEntriesFromState(st *stateDB, from int64, n int) (all [][]byte, err err
 		if err != nil {
 			return nil, err
 		}
+
+		copied := len(all)
 		err = forEachEntry(first, group, func(index int64, entry []byte) bool {
 			if index == next {
-				all = append(all, append([]byte(nil), entry...))
+				all = append(all, entry)
 				next++
 			}
 			return len(all) < n
@@ -283,8 +286,17 @@ func readEntriesFromState(st *stateDB, from int64, n int) (all [][]byte, err err
 		if err != nil {
 			return nil, err
 		}
+		replaceWithCopies(all[copied:]) // the group is valid only until the iterator moves
 	}
 	return all, nil
+}
+
+// replaceWithCopies replaces each entry with a copy. All copies share one allocation.
+func replaceWithCopies(entries [][]byte) {
+	rest := slices.Concat(entries...)
+	for i, entry := range entries {
+		entries[i], rest = slices.Clip(rest[:len(entry)]), rest[len(entry):]
+	}
 }
 
 // deleteEntriesBelow removes the groups all of whose entries are below an index. After a crash, Raft applies again what the

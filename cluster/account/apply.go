@@ -252,10 +252,10 @@ func logOnly(state *State, cmd *Command, result verdict) Decision {
 		return staleDecision
 	}
 
+	pseudonym, request := hashAccountAndRequest(salt, cmd)
 	entry := &audit.Entry{
 		Time: int64(committedTime(state, cmd)), Tenant: cmd.Tenant,
-		Account: Pseudonym(salt, cmd.Tenant, cmd.Account), Actor: cmd.Actor,
-		Request: LogRequest(salt, cmd.Request), Operation: cmd.operationName(),
+		Account: pseudonym, Actor: cmd.Actor, Request: request, Operation: cmd.operationName(),
 		MACs: result.macs, Outcome: result.outcome.String(), Node: cmd.Node, Module: cmd.Module,
 	}
 	if result.key != nil {

@@ -359,10 +359,11 @@ func RequestID(actor, idempotencyKey string) (id [16]byte) {
 	if idempotencyKey == "" {
 		return id
 	}
-	h := sha256.New()
-	fmt.Fprintf(h, "strongroom/request/v1\x00%d:%s%s", len(actor), actor, idempotencyKey)
-	copy(id[:], h.Sum(nil))
-	return id
+	text := append(make([]byte, 0, 256), "strongroom/request/v1\x00"...)
+	text = append(strconv.AppendInt(text, int64(len(actor)), 10), ':')
+	text = append(append(text, actor...), idempotencyKey...)
+	sum := sha256.Sum256(text)
+	return [16]byte(sum[:16])
 }
 
 // TreeState says where a tree of the log stands.

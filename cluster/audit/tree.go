@@ -81,8 +81,10 @@ func (t *Tree) EndsWith(rest *Tree, width int64) bool {
 // MarshalBinary gives the tree's edge: the byte 1, the size in eight bytes, big-endian, then the hashes, largest subtree
 // first. It never fails.
 func (t *Tree) MarshalBinary() ([]byte, error) {
-	b := binary.BigEndian.AppendUint64([]byte{treeFormat}, uint64(t.size))
-	for i := range bits.OnesCount64(uint64(t.size)) {
+	hashes := bits.OnesCount64(uint64(t.size))
+	b := append(make([]byte, 0, 1+8+hashes*HashSize), treeFormat)
+	b = binary.BigEndian.AppendUint64(b, uint64(t.size))
+	for i := range hashes {
 		b = append(b, t.edge[i][:]...)
 	}
 	return b, nil

@@ -244,7 +244,7 @@ func (c *accountCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 			if canRemoveSeeds(cmd) && (decision.Erase || decision.Next != nil) {
 				callHook(machine.Changed, cmd.Tenant, cmd.Account)
 			}
-			return Encode(decision.Result)
+			return Encode(&decision.Result)
 		},
 	}, nil
 }

@@ -34,7 +34,7 @@ var decodedClocks memo.Memo[Clock]
 
 // Clock returns the record of the cluster's clock corrections. Don't write to its slices.
 func (s State) Clock() (Clock, error) {
-	raw, err := s.Get([]byte(clockRecord))
+	raw, err := s.Get(clockKey)
 	if err != nil || raw == nil {
 		return Clock{}, err
 	}

@@ -5,7 +5,7 @@ import "strongroom.internal/cluster/audit"
 // Reader gives read access to the key-value store that holds the replicated state.
 type Reader interface {
 	// Get returns the value, or nil when there is none. The value must not be changed and is valid until the Tx or the
-	// View ends.
+	// View ends. Get must not change the key.
 	Get(key []byte) ([]byte, error)
 	// Scan calls fn for each key with the prefix, in byte order, from the key `from` (or the prefix) on, until fn
 	// returns false. It sees what Get sees.

@@ -10,11 +10,20 @@ import (
 
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/memo"
 )
+
+var decodedEpochs memo.Memo[account.Epoch]
 
 // Epoch returns the current epoch. Each restore begins a new one. The first epoch is stored as 0 and shown as 1, so the
 // next one is 2.
-func (s State) Epoch() (account.Epoch, error) { return readOrZero[account.Epoch](s, epochRecord) }
+func (s State) Epoch() (account.Epoch, error) {
+	raw, err := s.Get(epochKey)
+	if err != nil || raw == nil {
+		return account.Epoch{}, err
+	}
+	return decodeCached(&decodedEpochs, raw)
+}
 
 // BeginEpoch is the act that restores a cluster on one node, from a backup or from that node's disk. All later changes
 // are lost.

@@ -77,7 +77,7 @@ var decodedRotations memo.Memo[account.Rotation]
 // Rotation returns which versions of the cluster's keys are in use, as commands about accounts need to know. It reads
 // one small record instead of the key sets.
 func (s State) Rotation() (account.Rotation, error) {
-	raw, err := s.Get([]byte(rotationRecord))
+	raw, err := s.Get(rotationKey)
 	if err != nil || raw == nil {
 		return account.Rotation{}, err
 	}

@@ -106,7 +106,7 @@ var decodedLevels memo.Memo[Level]
 // Level returns the cluster's feature level. Until the level is first raised, the stored record is only a flag: the
 // level is 1 if it is set, and 0 if it is missing.
 func (s State) Level() (level Level, err error) {
-	raw, err := s.Get([]byte(levelRecord))
+	raw, err := s.Get(levelKey)
 	if err != nil || raw == nil {
 		return level, err
 	}

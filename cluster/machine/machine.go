@@ -3,6 +3,7 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/memo"
@@ -179,7 +180,7 @@ type checkedCommand struct {
 
 // EncodeAccount serialises an account's command for the engine to replicate.
 func EncodeAccount(cmd *account.Command) []byte {
-	return append(append(make([]byte, 0, 512), aboutAccount), account.EncodeCommand(cmd)...)
+	return slices.Insert(account.EncodeCommand(cmd), 0, aboutAccount)
 }
 
 // encode serialises a command, after the byte that says what it is about.

@@ -96,6 +96,15 @@ const (
 	priorPrefix  = "h/prior/" // h/prior/<day>/<tenant>\x00<account>
 )
 
+// The keys that every command about an account reads. Converting them for each read would allocate.
+var (
+	levelKey    = []byte(levelRecord)
+	clockKey    = []byte(clockRecord)
+	epochKey    = []byte(epochRecord)
+	rotationKey = []byte(rotationRecord)
+	wrappingKey = []byte(wrappingRecord)
+)
+
 // State reads the machine's records.
 type State struct{ Reader }
 

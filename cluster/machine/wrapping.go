@@ -44,7 +44,7 @@ func (s State) FingerprintKey() (uint32, error) {
 	if isDerived, err := s.AtLeast(levelFingerprintKeys); err != nil || !isDerived {
 		return 0, err
 	}
-	raw, err := s.Get([]byte(wrappingRecord))
+	raw, err := s.Get(wrappingKey)
 	if err != nil || raw == nil {
 		return 1, err
 	}

@@ -23,13 +23,15 @@ func View[T any](n *Node, read func(machine.State) (T, error)) (v T, err error) 
 }
 
 // newestState is for reads of a single record, which need no consistent view. It can be ahead of a View that begins later.
-func (n *Node) newestState() machine.State { return machine.State{Reader: newestReader{n.Engine}} }
+func (n *Node) newestState() machine.State { return machine.State{Reader: newestReader{n}} }
 
 // newestReader reads each record from the newest state, so two of them may be of different states.
-type newestReader struct{ cluster.Engine }
+type newestReader struct{ node *Node }
+
+func (r newestReader) Get(key []byte) ([]byte, error) { return r.node.Engine.Get(key) }
 
 func (r newestReader) Scan(prefix, from []byte, fn func(key, value []byte) bool) error {
-	return r.View(func(v cluster.Reader) error { return v.Scan(prefix, from, fn) })
+	return r.node.Engine.View(func(v cluster.Reader) error { return v.Scan(prefix, from, fn) })
 }
 
 // Sync returns when this node's state has all that was committed before the call: what is read then is linearizable.

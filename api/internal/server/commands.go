@@ -213,16 +213,15 @@ type extraField struct {
 // validateChoice checks that a request has exactly one of the choices, and only fields that go with it.
 func validateChoice(choices []fieldChoice, fields ...extraField) error {
 	var chosen fieldChoice
-	names, present := make([]string, len(choices)), make([]bool, len(choices))
-	for i, c := range choices {
-		if names[i], present[i] = c.name, c.present; c.present {
+	present := 0
+	for _, c := range choices {
+		if c.present {
 			chosen = c
+			present++
 		}
 	}
-
-	last := len(names) - 1
-	if err := requireExactlyOne(strings.Join(names[:last], ", ")+" and "+names[last], present...); err != nil {
-		return err
+	if present != 1 {
+		return notExactlyOneError(joinChoiceNames(choices))
 	}
 
 	for _, f := range fields {
@@ -231,6 +230,16 @@ func validateChoice(choices []fieldChoice, fields ...extraField) error {
 		}
 	}
 	return nil
+}
+
+// joinChoiceNames returns a list such as "a, b and c".
+func joinChoiceNames(choices []fieldChoice) string {
+	var names []string
+	for _, c := range choices {
+		names = append(names, c.name)
+	}
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
 func requireExactlyOne(names string, present ...bool) error {
@@ -243,6 +252,10 @@ func requireExactlyOne(names string, present ...bool) error {
 	if n == 1 {
 		return nil
 	}
+	return notExactlyOneError(names)
+}
+
+func notExactlyOneError(names string) error {
 	return invalidField("body", "must have exactly one of "+names)
 }
 

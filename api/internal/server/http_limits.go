@@ -156,11 +156,13 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	}
 
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if err == nil {
+		return body, nil
+	}
+
 	var tooLarge *http.MaxBytesError
 	var timeout net.Error
 	switch {
-	case err == nil:
-		return body, nil
 	case errors.As(err, &tooLarge):
 		return nil, errTooLarge
 	case errors.As(err, &timeout) && timeout.Timeout():

@@ -13,10 +13,10 @@ import (
 // normalizeCode returns a code as it is compared and remembered: in ASCII, without separators. Otherwise different
 // spellings of one code would count as different attempts.
 func normalizeCode(code wire.Secret) wire.Secret {
-	if digits := strings.Map(typed.Plain, code.Reveal()); digits != "" {
+	if digits := strings.Map(typed.Plain, code.Reveal()); digits != "" && digits != code.Reveal() {
 		return wire.NewSecret(digits)
 	}
-	return code // which is refused as it is
+	return code // which is normal already, or is refused as it is
 }
 
 func parseCode(field string, typed wire.Secret) (otp.Code, error) {
