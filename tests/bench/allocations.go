@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// allocations is what Go programs have allocated on the heap. Unlike a time, it hardly depends on the machine's load.
+// allocations is what Go programs have allocated on the heap.
 type allocations struct{ objects, bytes float64 }
 
 func (a allocations) add(b allocations) allocations {
