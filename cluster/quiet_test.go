@@ -35,7 +35,8 @@ func TestQuietCommandCausesNoSignature(t *testing.T) {
 
 			isMarked, isSigned := leader.Status().Applied > result.Position, leader.KnownOf(follower.id) >= result.Position
 			if want := register != "clock"; isMarked != want || isSigned != want {
-				t.Errorf("after setting %q, the state is marked: %t, and the position is signed: %t", register, isMarked, isSigned)
+				t.Errorf("after setting %q, the state is marked: %t, and the position is signed: %t",
+					register, isMarked, isSigned)
 			}
 		}
 	})

@@ -111,8 +111,14 @@ func TestAClusterComesBackFromBackups(t *testing.T) {
 			"a part of the log":  filesOf(whole, whole),
 			"a backup cut short": {{About: whole.About, Reader: bytes.NewReader(whole.Bytes()[:whole.Len()/2])}},
 			"another state":      {{About: rest.About, Reader: bytes.NewReader(whole.Bytes())}},
-			"a changed state":    {{About: whole.About, Reader: bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1))}},
-			"a changed entry":    {{About: whole.About, Reader: bytes.NewReader(bytes.ReplaceAll(whole.Bytes(), []byte(`"index":17,`), []byte(`"index":71,`)))}},
+			"a changed state": {{
+				About:  whole.About,
+				Reader: bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1)),
+			}},
+			"a changed entry": {{
+				About:  whole.About,
+				Reader: bytes.NewReader(bytes.ReplaceAll(whole.Bytes(), []byte(`"index":17,`), []byte(`"index":71,`))),
+			}},
 		} {
 			cfg := c.idle(c.newNode())
 			if d, err := cluster.Restore(cfg, wrong, nil); err == nil {

@@ -94,7 +94,8 @@ func TestUsersFilesGoThroughTheCommonReader(t *testing.T) {
 	calls := countShippedCalls(t, opensForReading)
 	for name, count := range calls {
 		if listed := fileOpeners[name].calls; count > listed {
-			t.Errorf("%s opens %d files by itself, and %d are listed. Read a user's file with package textfile, and a secret with "+
+			t.Errorf("%s opens %d files by itself, and %d are listed. "+
+				"Read a user's file with package textfile, and a secret with "+
 				"config.ReadSecret. Add any other file to fileOpeners", name, count, listed)
 		}
 	}

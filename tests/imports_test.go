@@ -58,7 +58,11 @@ var rules = []rule{
 	{"cluster/node/nodetest", aboveCluster, []string{"tests/need"}, "a node for tests doesn't know who asks"},
 	{
 		"cluster/machine", ours,
-		[]string{"cluster/memo", "cluster/account", "cluster/audit", "cluster/internal/fastcbor", "cluster/internal/webauthn", "cluster/sshpasskey", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"},
+		[]string{
+			"cluster/memo", "cluster/account", "cluster/audit", "cluster/internal/fastcbor",
+			"cluster/internal/webauthn", "cluster/sshpasskey", "hsm", "hsm/duplicate", "hsm/internal/activity",
+			"hsm/message", "hsm/otp",
+		},
 		"the replicated state machine knows commands, records and entries; engines know it",
 	},
 	{"cluster/account", ours, []string{"cluster/audit", "cluster/internal/fastcbor", "cluster/internal/webauthn", "hsm/message", "hsm/otp"}, "the core knows codes, passkeys and entries, nothing else"},
@@ -85,10 +89,20 @@ var rules = []rule{
 	{"api/internal/health", append([]string{"api"}, aboveAPI...), []string{"api/wire"}, "troubles follow from a node's state, whoever asks for them"},
 	{"api/internal/limit", ours, nil, "a quota doesn't know what it counts"},
 	{"api/place", ours, []string{"hsm/message", "cluster/account", "cluster/audit", "cluster/internal/fastcbor", "cluster/internal/webauthn", "hsm/otp"}, "a reader of place databases knows places and nothing else"},
-	{"api/radius", ours, []string{"api/client", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp", "hsm/otp/text"}, "a front-end like any other: it has the client and nothing of the server"},
-	{"api/lemonldap", ours, []string{"api/client", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp", "hsm/otp/text"}, "a front-end like any other"},
+	{"api/radius", ours, []string{
+		"api/client", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate",
+		"hsm/internal/activity", "hsm/message", "hsm/otp", "hsm/otp/text",
+	}, "a front-end like any other: it has the client and nothing of the server"},
+	{"api/lemonldap", ours, []string{
+		"api/client", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate",
+		"hsm/internal/activity", "hsm/message", "hsm/otp", "hsm/otp/text",
+	}, "a front-end like any other"},
 	{"api/siem", ours, []string{"api/client", "api/wire", "cluster/audit", "cluster/durable", "hsm/otp/text"}, "an auditor like any other"},
-	{"api/typed", ours, []string{"api/wire", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"}, "what people type is text and secrets"},
+	{
+		"api/typed", ours,
+		[]string{"api/wire", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"},
+		"what people type is text and secrets",
+	},
 	{"api/web", ours, []string{"api/client", "api/wire", "cluster/audit", "cluster/durable", "hsm/otp/text"}, "the demo imports it"},
 	{"api/wire", ours, nil, "a front-end links nothing of the server"},
 

@@ -96,7 +96,13 @@ func init() {
 			ID: "s1", Nonce: []byte("0123456789abcdef"), Purpose: ForChange, Begun: start, Expires: start + minute,
 			Challenge: &Challenge{"serial", []byte("sum"), actionDelete, []byte("change"), true, true, ""},
 		}},
-		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0, 0, false, 0}}, true, 9},
+		Passkeys: Passkeys{
+			[]Passkey{{
+				"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0, 0,
+				false, 0,
+			}},
+			true, 9,
+		},
 	}
 	for name, set := range map[string]func(*Command){
 		"command-begin-passkey": func(c *Command) {

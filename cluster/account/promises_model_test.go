@@ -192,7 +192,8 @@ func anonymous(d *Decision) []byte {
 func TestPromises(t *testing.T) {
 	var drawn []string // each kind as often as it is to be drawn
 	for _, kind := range commandKindNames {
-		if slices.Contains(slices.Concat(managedKinds, passkeyKinds, personKinds, refusalKinds, []string{"ReportDirectory", "IssueToken", "EndSession"}), kind) {
+		if slices.Contains(slices.Concat(managedKinds, passkeyKinds, personKinds,
+			refusalKinds, []string{"ReportDirectory", "IssueToken", "EndSession"}), kind) {
 			continue
 		}
 		if generators[kind] == nil {

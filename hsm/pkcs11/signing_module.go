@@ -138,7 +138,9 @@ func (s *session) generateSignerPair(
 	return p.GenerateKeyPair(s.handle, mechanism, slices.Concat(place, publicTemplate), slices.Concat(place, privateTemplate))
 }
 
-func (s *session) readSignerPublicKey(p *cryptoki, object pkcs11.ObjectHandle, algorithm x509.PublicKeyAlgorithm) (crypto.PublicKey, error) {
+func (s *session) readSignerPublicKey(
+	p *cryptoki, object pkcs11.ObjectHandle, algorithm x509.PublicKeyAlgorithm,
+) (crypto.PublicKey, error) {
 	if algorithm == x509.ECDSA {
 		return s.readPublicKey(p, object)
 	}

@@ -49,7 +49,8 @@ func TestInteropApacheSignsInByOpenIDConnect(t *testing.T) {
 	conf += `ForceType text/plain
 		Header set X-Claims "sub=%{OIDC_CLAIM_sub}e acr=%{OIDC_CLAIM_acr}e amr=%{OIDC_CLAIM_amr}e" env=OIDC_CLAIM_sub
 	` + strings.NewReplacer("*:443", p.address, "127.0.0.1:8080", rig.FreeAddress(t), "/etc/apache2", dir, "/var/www/html", dir, "Proto https", "Proto http",
-		"https://2fa.acme.example", p.url, "https://intranet.acme.example", p.site, "CLIENT-SECRET", rig.Secret).Replace(codeblock.Text(t, "block:oidc-apache"))
+		"https://2fa.acme.example", p.url, "https://intranet.acme.example", p.site, "CLIENT-SECRET", rig.Secret).
+		Replace(codeblock.Text(t, "block:oidc-apache"))
 	rig.Write(t, dir+"/conf", conf)
 	rig.Shell(t, dir, `for name in ann bob+it@acme.example; do echo "$name:$(openssl passwd -6 $name-password)"; done >passwords
 		echo "The menu of the week" >menu; chmod -R a+rX .`)

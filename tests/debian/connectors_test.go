@@ -59,7 +59,8 @@ func TestPAMTakesACodeOnce(t *testing.T) { onEachRelease(t, signInThroughPAM) }
 func signInThroughPAM(t *testing.T, r release) {
 	m := r.bootLab(t, "pamtester openssh-server sudo")
 	m.follow("block:pam-key", "")
-	rig.Write(t, m.dir+"/etc/strongroom/pam.toml", strings.ReplaceAll(codeblock.Text(t, "block:pam-settings"), "n1.strongroom.example", "127.0.0.1"))
+	rig.Write(t, m.dir+"/etc/strongroom/pam.toml",
+		strings.ReplaceAll(codeblock.Text(t, "block:pam-settings"), "n1.strongroom.example", "127.0.0.1"))
 	rig.Write(t, m.dir+"/etc/pam.d/test", codeblock.Text(t, "block:pam-sudo"))
 	rig.Write(t, m.dir+"/etc/ssh/sshd_config.d/00-strongroom.conf", codeblock.Text(t, "block:pam-sshd"))
 	m.run(`sed -i '/^@include common-auth/r /etc/pam.d/test' /etc/pam.d/{sudo,sshd}; sed -i '/^@include common-auth/d' /etc/pam.d/sshd

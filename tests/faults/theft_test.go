@@ -71,12 +71,14 @@ func testTheft(t *testing.T, r *rig.Rack) {
 	}
 	said := desk.Follow("block:stolen-node-rotate")
 	awaitTrouble(t, r, "frontend/web hasn't reported the new root", true)
-	if _, err := r.Operator.RetireKey(ctx, "authority", wire.Retirement{}); !strings.Contains(fmt.Sprint(err), "hasn't reported") {
-		t.Errorf("ending the old root before the clients have the new one: %v", err)
+	_, refusal := r.Operator.RetireKey(ctx, "authority", wire.Retirement{})
+	if !strings.Contains(fmt.Sprint(refusal), "hasn't reported") {
+		t.Errorf("ending the old root before the clients have the new one: %v", refusal)
 	}
 	awaitTrouble(t, r, "can sign for its gateway webhook", true)
 	for _, destination := range []string{"frontend", "gateway"} {
-		rig.Check(t, r.Approved(ctx)(r.Operator.PutWebhook(ctx, x.Name, destination, wire.Webhook{URL: "https://" + rig.FreeAddress(t)})))
+		rig.Check(t, r.Approved(ctx)(r.Operator.PutWebhook(ctx, x.Name,
+			destination, wire.Webhook{URL: "https://" + rig.FreeAddress(t)})))
 	}
 	awaitTrouble(t, r, "can sign for", false)
 	renewClients()

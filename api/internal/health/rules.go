@@ -153,7 +153,8 @@ func checkRenewalOverdue(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
 func checkAdmissionEnd(c *clientFacts, now time.Time) (wire.Trouble, bool) {
 	due := node.Moment(c.RenewUntil)
 	working := c.state == machine.ClientWorking || c.state == machine.ClientRenewalOverdue || c.state == machine.ClientRenewable && c.inUse
-	return wire.Trouble{Due: due, Text: "its admission expires at " + formatTime(due), Fix: "Run `strongroom client extend --ending`."},
+	text := "its admission expires at " + formatTime(due)
+	return wire.Trouble{Due: due, Text: text, Fix: "Run `strongroom client extend --ending`."},
 		working && due.Sub(now) < admissionWarning
 }
 
@@ -168,8 +169,9 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 		}
 		t := wire.Trouble{
 			Subject: fmt.Sprintf("%x", r.key),
-			Text:    fmt.Sprintf("a client that calls itself %q was rejected at %s: its key is unknown", r.name, formatTime(r.at)),
-			Fix:     "If it is yours, have it load its newest key, or run `strongroom client admit`. If not, check the firewall.",
+			Text: fmt.Sprintf("a client that calls itself %q was rejected at %s: its key is unknown",
+				r.name, formatTime(r.at)),
+			Fix: "If it is yours, have it load its newest key, or run `strongroom client admit`. If not, check the firewall.",
 		}
 		if i := slices.IndexFunc(f.clients, func(c clientFacts) bool { return c.isSuspendedUnder(r.name) }); i >= 0 {
 			t.Fix = "It may be the suspended client " + f.clients[i].Identity +
@@ -183,11 +185,13 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 			case c.Key == r.key, c.state == machine.ClientSuspended, node.Moment(issued).After(r.at.Add(-time.Second)):
 				found = false // another rule reports it, or operators have decided, or it has had a new key since
 			case r.proven:
-				t.StopsSignIns, t.Text = c.SignsIn(), "client "+r.name+": it was rejected at "+formatTime(r.at)+", because its key was replaced"
+				t.StopsSignIns = c.SignsIn()
+				t.Text = "client " + r.name + ": it was rejected at " + formatTime(r.at) + ", because its key was replaced"
 				t.Fix = `Have it load its newest key. If it has none, see "A client key was stolen" in incidents.md.`
 			case f.epoch.Number > 0 && issued <= f.epoch.Gap:
 				found, t.StopsSignIns = true, c.SignsIn()
-				t.Text = "client " + r.name + ": it is rejected, probably because it renewed its key after the backup that was restored"
+				t.Text = "client " + r.name +
+					": it is rejected, probably because it renewed its key after the backup that was restored"
 				t.Fix = "Run `strongroom client renew` on its machine. If it is no longer needed, suspend it."
 			}
 		}
@@ -231,8 +235,9 @@ func checkCertificateEnd(f *facts) []wire.Trouble {
 		verb = "expired"
 	}
 	return f.warnOfNodeIf(!due.IsZero() && due.Sub(f.now) < certificateWarning, wire.Trouble{
-		Due: due, StopsSignIns: true, Severity: severityName(!f.now.Before(due)), Text: "the node certificate " + verb + " at " + formatTime(due),
-		Fix: "Automatic renewal has failed. Check the node's clock and its log.",
+		Due: due, StopsSignIns: true, Severity: severityName(!f.now.Before(due)),
+		Text: "the node certificate " + verb + " at " + formatTime(due),
+		Fix:  "Automatic renewal has failed. Check the node's clock and its log.",
 	})
 }
 
@@ -317,8 +322,9 @@ func checkModuleLatency(f *facts) []wire.Trouble {
 	}
 
 	return f.warnOfNodeIf(f.moduleCheck > limit, wire.Trouble{
-		Text: fmt.Sprintf("the TPM or HSM took %v for a health check, so sign-ins are slow", f.moduleCheck.Round(time.Millisecond)),
-		Fix:  fix,
+		Text: fmt.Sprintf("the TPM or HSM took %v for a health check, so sign-ins are slow",
+			f.moduleCheck.Round(time.Millisecond)),
+		Fix: fix,
 	})
 }
 
@@ -332,8 +338,11 @@ func checkClockOffset(f *facts) []wire.Trouble {
 // checkClockSteps warns before the nodes' allowance for steps, two minutes, is used up.
 func checkClockSteps(f *facts) []wire.Trouble {
 	return f.warnOfNodeIf(f.clockSteps.Abs() > 90*time.Second, wire.Trouble{
-		StopsSignIns: true, Text: fmt.Sprintf("clock steps add up to %v. Beyond 2m, a step of all clocks stops the nodes", f.clockSteps.Round(time.Second)),
-		Fix: "Check the time server. The sum shrinks by 10 seconds a day. After such a stop, run `strongroom clock` on one node.",
+		StopsSignIns: true,
+		Text: fmt.Sprintf("clock steps add up to %v. Beyond 2m, a step of all clocks stops the nodes",
+			f.clockSteps.Round(time.Second)),
+		Fix: "Check the time server. The sum shrinks by 10 seconds a day. " +
+			"After such a stop, run `strongroom clock` on one node.",
 	})
 }
 

@@ -11,7 +11,8 @@ import (
 )
 
 var accountOperations = []operation{
-	newOperation("PUT /v1/accounts/{account}", enroller, "put-account", "Create an account, or change its class or its directory user", `
+	newOperation("PUT /v1/accounts/{account}", enroller, "put-account",
+		"Create an account, or change its class or its directory user", `
 The request is idempotent: an existing account is kept.`, (*API).putAccount).withStatusCreated(),
 	newOperation("GET /v1/accounts/{account}", verifier|enroller|helpdesk|officer, "get-account", "Read an account", `
 The response contains all credentials, the open sign-ins and a pending recovery. The help desk and officers see only the last characters of serial numbers, and

@@ -24,7 +24,8 @@ With activity_from and activity_to, the response also counts the failures, locks
 Only for an account that has never had a factor. Send the token to the user in a link, and name it when you add their device,
 authenticator or passkey. It works until that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one. The response to a
 repeated request omits the token: invite again.`, (*API).createInvitation).withStatusCreated(),
-	newOperation("POST /v1/resets", officer|operator|helpdesk, "reset-accounts", "Propose an operation for officers to approve, such as resetting managed accounts", `
+	newOperation("POST /v1/resets", officer|operator|helpdesk, "reset-accounts",
+		"Propose an operation for officers to approve, such as resetting managed accounts", `
 Officers decide the proposal. A reset is for managed accounts. It clears the credentials, all trusted browsers, earlier proofs, open sign-ins,
 a recovery and the lock, and issues an invitation for 7 days. The webhook and all devices and phones, including those that it revokes, are
 notified, with a veto token.

@@ -23,7 +23,8 @@ For the user who started it.`, (*API).withdrawRecovery),
 		"Give evidence for a recovery, or cancel it", `
 Confirm is evidence: it shortens the wait, but never below the minimum. Cancel is the veto of the owner: by a device, or
 by a code that was sent to a phone. Any accepted verification cancels the recovery too.`, (*API).decideRecovery),
-	newOperation("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller, "claim-recovery", "Request the grant of a recovery", `
+	newOperation("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller,
+		"claim-recovery", "Request the grant of a recovery", `
 Every device and phone is notified. The outcome is done, with a grant, or too_soon, evidence_needed or ended. Only the newest
 grant counts.`, (*API).claimRecovery),
 	newOperation("POST /v1/accounts/{account}/recoveries/{id}/completions", enroller, "complete-recovery", "Complete a recovery", `

@@ -47,7 +47,8 @@ It is rejected if the safe has other keys than the node. From feature level 7 on
 approved safe and of its copies. Each command that opens the safe sends this.`, (*API).reportSafes),
 	newOperation("GET /v1/safes", operator, "get-safe-history", "Read what a safe needs to catch up", `
 A ceremony reads this if the safe has missed a restore, or has lost its operators.json.`, (*API).getSafeHistory),
-	newOperation("POST /v1/safes/recipient", operator, "set-recovery-recipient", "Let nodes generate recovery keys for the safe", `
+	newOperation("POST /v1/safes/recipient", operator, "set-recovery-recipient",
+		"Let nodes generate recovery keys for the safe", `
 A ceremony calls this. Each node on the image then replaces the recovery key of its disk. Needs feature level 7.`,
 		(*API).setRecoveryRecipient),
 	newOperation("POST /v1/drills", operator, "report-drill", "Report the result of a recovery drill", `

@@ -122,7 +122,10 @@ func (c *nodeCollector) statusMetrics(s node.ClusterStatus, o node.Outlook) []no
 	return []nodeMetric{
 		{"certificate_left_seconds", "Time until the certificate of this node expires.", gauge, left(o.CertificateEnds)},
 		{"client_key_left_seconds", "Time until the first key of a client expires; negative if it has.", gauge, left(o.KeyEnds)},
-		{"client_admission_left_seconds", "The same for admissions. Both are +Inf if nothing expires.", gauge, left(o.AdmissionEnds)},
+		{
+			"client_admission_left_seconds", "The same for admissions. Both are +Inf if nothing expires.", gauge,
+			left(o.AdmissionEnds),
+		},
 		{"disk_free_bytes", "Free space on the disk of the data directory.", gauge, float64(engine.FreeBytes)},
 		{"disk_size_bytes", "Size of that disk.", gauge, float64(engine.DiskBytes)},
 		{"locked_accounts", "Names that refuse attempts, with or without an account. It can be some minutes old.", gauge, float64(o.Locked)},

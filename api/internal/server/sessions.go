@@ -20,7 +20,8 @@ For an OpenID provider, such as the portal. Sign the token only if the outcome i
 answer. Every node checks the grant's signature, the session, the verifier and the policy. It needs feature level 6.
 
 A grant works once. A second use has the outcome spent, and from then on confirm has the outcome ended.`, (*API).issueToken),
-	newOperation("DELETE /v1/accounts/{account}/sessions/{id}", verifier|enroller|helpdesk|operator, "end-session", "Revoke one or all sessions", `
+	newOperation("DELETE /v1/accounts/{account}/sessions/{id}", verifier|enroller|helpdesk|operator,
+		"end-session", "Revoke one or all sessions", `
 It needs no proof, and takes effect on every node with the next request. The id all also cancels open sign-ins and revokes all earlier proofs.
 From feature level 7 on, it revokes all trusted browsers too. Applications without back-channel logout keep their own
 sessions. It needs feature level 6.`, (*API).endSession),

@@ -43,7 +43,8 @@ still has to type the code. If the state becomes finished while you wait, anothe
 let in the user who waits.`, (*API).getSignIn).withMaxWait((maxWait + 5) * time.Second),
 	newOperation("DELETE /v1/accounts/{account}/sign-ins/{id}", verifier, "cancel-sign-in", "Cancel a sign-in", `
 Its codes no longer work.`, (*API).cancelSignIn),
-	newOperation("POST /v1/accounts/{account}/sign-ins/{id}/decisions", verifier, "decide-sign-in", "Forward a device's decision", `
+	newOperation("POST /v1/accounts/{account}/sign-ins/{id}/decisions", verifier,
+		"decide-sign-in", "Forward a device's decision", `
 A trusted device signs allow or deny. After allow, the response contains the code for that device, sealed to its key. After deny,
 no code can finish the sign-in.
 

@@ -36,7 +36,8 @@ keeps their credentials, and strongroom account reset one that revokes them.`,
 		return d.Invite(ctx, r)
 	}), &r, "mail", "unsent")
 	c.Flags().BoolVar(&isAdditional, "additional", false, "Propose to officers that managed accounts get one more credential; needs the key of an officer or the help desk")
-	c.Flags().Bool("exposed", false, "Ask users to replace the credentials that were on a stolen node: everyone, or those named. It issues no token")
+	c.Flags().Bool("exposed", false,
+		"Ask users to replace the credentials that were on a stolen node: everyone, or those named. It issues no token")
 	c.MarkFlagsMutuallyExclusive("additional", "expires-at", "exposed")
 	return c
 }
@@ -58,9 +59,10 @@ isn't reset again. --send emails a link only once its reset is signed.`,
 	})
 	reset.Flags().StringSliceVar(&credentials, "credential", nil, "Id of a credential to revoke; can be repeated (default: all)")
 	return []*cobra.Command{reset, o.newBatchCommand(&cobra.Command{
-		Use:     "unlock [ACCOUNT...]",
-		Short:   "Propose to unlock managed accounts",
-		Long:    "It needs the SSH key of an officer and --tenant, or the help desk's key.\nOfficers must approve, because an unlock allows more guesses.",
+		Use:   "unlock [ACCOUNT...]",
+		Short: "Propose to unlock managed accounts",
+		Long: "It needs the SSH key of an officer and --tenant, or the help desk's key.\n" +
+			"Officers must approve, because an unlock allows more guesses.",
 		Example: "  strongroom account unlock alice --tenant acme",
 	}, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {
 		return o.proposeToOfficers(ctx, &invitation.Delivery{Batch: b}, invitation.Reset{Unlock: true})
@@ -86,8 +88,10 @@ func (o *connection) newInvitationCommand(c *cobra.Command, work func(context.Co
 	d := &invitation.Delivery{}
 	c.Long += deliveryHelp
 	c.Flags().StringVar(&d.PortalURL, "portal", "", "URL of the portal, such as https://2fa.acme.example")
-	c.Flags().StringVar(&d.PortalConfig, "portal-config", "", "File with the portal's url, company and help, and optionally its [ldap] and [smtp]")
-	c.Flags().StringVar(&d.OutFile, "out", "", "CSV file that stores addresses and links, for a mail merge or for --send; only you can read it")
+	c.Flags().StringVar(&d.PortalConfig, "portal-config", "",
+		"File with the portal's url, company and help, and optionally its [ldap] and [smtp]")
+	c.Flags().StringVar(&d.OutFile, "out", "",
+		"CSV file that stores addresses and links, for a mail merge or for --send; only you can read it")
 	c.Flags().BoolVar(&d.Send, "send", false, "Email each user their link; needs --portal-config and --out")
 	_ = errors.Join(c.MarkFlagFilename("portal-config", "toml"), c.MarkFlagFilename("out", "csv"))
 	return o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {

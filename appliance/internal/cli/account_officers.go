@@ -197,7 +197,8 @@ Only P-256 passkeys (ES256) can sign. An entry has at most four keys, and counts
 	}
 	c.Flags().StringVar(&name, "name", "", "Name of the officer in proposals and in the log (default: their login)")
 	c.Flags().StringArrayVar(&keyFiles, "ssh-key", nil, "File with an SSH public key of the same officer; can be repeated")
-	c.Flags().StringSliceVar(&passkeys, "credential", nil, "Id of a passkey to list; can be repeated (default: all that can sign)")
+	c.Flags().StringSliceVar(&passkeys, "credential", nil,
+		"Id of a passkey to list; can be repeated (default: all that can sign)")
 	return c
 }
 

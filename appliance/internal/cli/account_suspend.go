@@ -52,11 +52,13 @@ func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 	suspend := o.newBatchCommand(&cobra.Command{
 		Use:   "suspend [ACCOUNT] [CREDENTIAL...]",
 		Short: "Suspend credentials at once",
-		Long: "For a stolen phone. An enroller, the help desk or one operator can do it. The account's other credentials keep working.\n" +
+		Long: "For a stolen phone. An enroller, the help desk or one operator can do it. " +
+			"The account's other credentials keep working.\n" +
 			"The credentials that you name as arguments are suspended in one step: all, or none.",
 		Example: "  strongroom credential suspend alice x9d3hf6kq2wv7ran",
 	}, rowOf, suspendOrResumeRows(&request, true))
-	suspend.Flags().BoolVar(&request.Stolen, "stolen", false, "Also revoke all sessions, and have the next reset revoke any credential added until then")
+	suspend.Flags().BoolVar(&request.Stolen, "stolen", false,
+		"Also revoke all sessions, and have the next reset revoke any credential added until then")
 	return []*cobra.Command{
 		suspend,
 		o.newResumeCommand(&cobra.Command{

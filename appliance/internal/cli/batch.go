@@ -21,7 +21,8 @@ func (o *connection) newBatchCommand(
 	var file string
 	var table bulk.TableOptions
 	addTableFlags(c, &table)
-	c.Flags().StringVar(&file, "file", "", "File with one account per line, or a table (CSV, .xlsx or LDIF) with the columns account and credential")
+	c.Flags().StringVar(&file, "file", "",
+		"File with one account per line, or a table (CSV, .xlsx or LDIF) with the columns account and credential")
 	c.Flags().BoolVar(&b.DryRun, "dry-run", false, "Show what would be done to each account, without changing it")
 	_ = c.MarkFlagFilename("file")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {

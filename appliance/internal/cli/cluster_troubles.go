@@ -146,7 +146,8 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 	const operators = "See `strongroom operators change --help`."
 	add(s.Approvals == 0, wire.Trouble{Text: "this cluster has no operators with keys: one certificate is enough for everything", Fix: operators})
 	add(s.Approvals == 1, wire.Trouble{
-		Text: "one operator alone can do everything: read seeds, let anyone in, and send codes elsewhere. This is for a lab", Fix: operators,
+		Text: "one operator alone can do everything: read seeds, let anyone in, and send codes elsewhere. This is for a lab",
+		Fix:  operators,
 	})
 	for _, tenant := range s.loneOfficers {
 		add(true, wire.Trouble{

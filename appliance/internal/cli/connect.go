@@ -97,7 +97,8 @@ func newSMSCommand(t *term.Terminal) *cobra.Command {
 	var voice bool
 	test := &cobra.Command{
 		Use: "test", Short: "Send a test message through each provider",
-		Long:    "It needs no cluster, and can run beside the connector. It prints the response of each provider that rejects the message.",
+		Long: "It needs no cluster, and can run beside the connector. " +
+			"It prints the response of each provider that rejects the message.",
 		Example: "  strongroom connect sms test --to +12025550123",
 		RunE: func(c *cobra.Command, _ []string) error {
 			hardenAndCreateLogger(t, connect.SMS)

@@ -65,7 +65,8 @@ func (x *companyCommand) addSharedFlags(c *cobra.Command) *cobra.Command {
 	c.RunE = x.run
 	flags := c.Flags()
 	flags.StringVar(&x.file, "file", company.DefaultFile, "Path of company.toml")
-	flags.StringArrayVar(&x.apply.Secrets, "secret", nil, "Secret for all servers that use it, NAME=FILE with a file of mode 600; can be repeated")
+	flags.StringArrayVar(&x.apply.Secrets, "secret", nil,
+		"Secret for all servers that use it, NAME=FILE with a file of mode 600; can be repeated")
 	flags.StringSliceVar(&x.apply.Open, "open", nil, "Confirm a change that can give a user more access; "+
 		"use the name that plan prints")
 	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that were edited on a server")

@@ -49,7 +49,8 @@ second proposal for the same change. See "Use the setup wizard" in company.md.`,
 	flags.StringVar(&s.LDAPPasswordFile, "ldap-password-file", "", "File of mode 600 with the password of --ldap-user")
 	flags.StringVar(&s.SMTPPasswordFile, "smtp-password-file", "",
 		"File of mode 600 with the password of --smtp-user, or the application's client secret")
-	flags.StringArrayVar(&s.Officers, "officer", nil, "Officer and the file with their SSH public key, NAME=FILE.pub; can be repeated")
+	flags.StringArrayVar(&s.Officers, "officer", nil,
+		"Officer and the file with their SSH public key, NAME=FILE.pub; can be repeated")
 	flags.BoolVar(&s.SetWebhook, "set-webhook", false, setWebhookHelp)
 	flags.StringVar(&s.File, "file", "", "File to write (default: company.toml beside --answers)")
 	flags.BoolVar(&s.WriteOnly, "write-only", false, "Write company.toml, and change neither a server nor the cluster")

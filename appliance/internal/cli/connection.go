@@ -116,7 +116,8 @@ func (o *connection) loadClientTLS() (_ *tls.Config, err error) {
 	}
 	if _, err := os.Stat(filepath.Join(o.credentials, client.KeyFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the credentials: %s has neither an operator's SSH key in the file %q, nor a client's %s. "+
-			"If an operator's key is lost, see \"Add or remove an operator\" in operators.md", o.credentials, operatorFile, client.KeyFile)
+			"If an operator's key is lost, see \"Add or remove an operator\" in operators.md",
+			o.credentials, operatorFile, client.KeyFile)
 	}
 	return folder.TLS()
 }

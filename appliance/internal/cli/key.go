@@ -64,7 +64,8 @@ a different safe approved can read all seeds.`,
 	}
 	addSafeFlag(rotate, &s.Path)
 	rotate.Flags().BoolVar(&next.All, "all", false, "Also rotate the CA, the device-trust key, the code key and the pepper")
-	rotate.Flags().StringSliceVar(&next.Stolen, "stolen", nil, "Removed `node` that was stolen; implies --all, and marks the current credentials as exposed")
+	rotate.Flags().StringSliceVar(&next.Stolen, "stolen", nil,
+		"Removed `node` that was stolen; implies --all, and marks the current credentials as exposed")
 	var retirement wire.Retirement
 	retire := &cobra.Command{
 		Use:   "retire VERSION",
@@ -82,7 +83,8 @@ reported the new root. strongroom cluster status names those.`,
 			return q.RetireKey(q.ctx, q.args[0], retirement)
 		}),
 	}
-	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0, "Discard at most this `number` of damaged seeds; their codes never work again")
+	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0,
+		"Discard at most this `number` of damaged seeds; their codes never work again")
 	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false,
 		"Retire the old CA even if some clients haven't reported the new root")
 	return o.addConnectionFlags(newCommandGroup("key", "List, rotate, retire and copy the cluster's keys", "",

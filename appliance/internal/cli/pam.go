@@ -31,10 +31,12 @@ If the client's configuration has an [ldap] section, the name is looked up there
 	f.StringVar(&l.Service, "service", "login", "Name of the PAM service, which trusted devices show, and to which app passwords can be bound")
 	f.StringVar(&l.Address, "address", "", "IP address of the user; a host name is ignored")
 	f.StringSliceVar(&l.Accepts, "accepts", []string{string(radius.Challenge)},
-		"What users type: challenge (a code, after their devices or phone were notified), or one or both of code and app_password")
+		"What users type: challenge (a code, after their devices or phone were notified), "+
+			"or one or both of code and app_password")
 	f.IntVar(&l.Split, "split", 0, "Only print the length of the password in a text that ends with a code of this many digits, 6 to 8")
 	f.BoolVar(&l.Explain, "explain", false, `Say after "code?" where the code is, and answer the word sms with "again" and the id of the sign-in`)
-	f.StringVar(&l.TextFor, "text-for", "", `Send an SMS for the sign-in with this id, from the line "again", and begin no new one`)
+	f.StringVar(&l.TextFor, "text-for", "",
+		`Send an SMS for the sign-in with this id, from the line "again", and begin no new one`)
 	_ = c.MarkFlagRequired("account")
 	c.AddCommand(newPAMCheckCommand(o))
 	return o.addConnectionFlags(c)

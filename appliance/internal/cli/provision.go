@@ -158,7 +158,8 @@ If it stops, run it again with the same codes: it continues.`,
 	return c
 }
 
-const checkpointHelp = "File with the newest checkpoint of the audit log that an auditor or a witness has: it shows how much is lost"
+const checkpointHelp = "File with the newest checkpoint of the audit log that an auditor or a witness has: " +
+	"it shows how much is lost"
 
 func newClusterConnectCommand(o *connection) *cobra.Command {
 	var wait time.Duration

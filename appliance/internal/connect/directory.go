@@ -26,7 +26,8 @@ var directoryExample string
 var Directory = Connector{
 	Name: "directory", Example: directoryExample, open: openDirectory,
 	Short: "Sync accounts with an LDAP group, to onboard and offboard users",
-	Long: "Creates accounts for the members of a group, emails their invitations, and suspends the accounts of those who have left.\n" +
+	Long: "Creates accounts for the members of a group, emails their invitations, " +
+		"and suspends the accounts of those who have left.\n" +
 		"It needs the key of an enroller. Several instances can run at once without sending duplicate emails.",
 }
 

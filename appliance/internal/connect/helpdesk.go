@@ -27,7 +27,8 @@ var Helpdesk = Connector{
 	Name: "helpdesk", Example: helpdeskExample, open: openHelpdesk,
 	Short: "Serve the help desk's pages, on which officers also approve with their passkeys",
 	Long: "For the internal network. Staff look up users and suspend credentials, and officers approve account access.\n" +
-		"It needs the key of a help desk and that of a verifier, and rejects an enroller's. Its check also tests both keys and the policy.",
+		"It needs the key of a help desk and that of a verifier, " +
+		"and rejects an enroller's. Its check also tests both keys and the policy.",
 }
 
 // helpdeskSettings is the TOML file of `strongroom connect helpdesk`.

@@ -23,7 +23,8 @@ var portalExample string
 var Portal = Connector{
 	Name: "portal", Example: portalExample, open: openPortal,
 	Short: "Serve the portal, where users enrol, manage their second factor and sign in",
-	Long: "Serves the pages for invitations, for a user's own account, and for stopping a reset. It needs the key of a front-end.\n" +
+	Long: "Serves the pages for invitations, for a user's own account, " +
+		"and for stopping a reset. It needs the key of a front-end.\n" +
 		"Several portals with the same secret_file can run behind one load balancer.",
 }
 

@@ -21,7 +21,8 @@ var privacyIDEAExample string
 var PrivacyIDEA = Connector{
 	Name: "privacyidea", Example: privacyIDEAExample, open: openPrivacyIDEA,
 	Short: "Answer privacyIDEA's plugins, for Keycloak, AD FS, Windows logon and others",
-	Long: "Answers /validate/check and related endpoints over HTTPS. The plugin's host has to check the password. A caller is identified by\n" +
+	Long: "Answers /validate/check and related endpoints over HTTPS. " +
+		"The plugin's host has to check the password. A caller is identified by\n" +
 		"its secret and its network. Connectors are stateless, so several can run behind one load balancer.",
 }
 

@@ -27,7 +27,8 @@ var smsExample string
 var SMS = Connector{
 	Name: "sms", Example: smsExample, open: openSMS, Keyless: true,
 	Short: "Send a tenant's SMS and voice calls through Twilio, Kannel or another provider",
-	Long: "Receives the tenant's webhook gateway, and sends each SMS or call through a provider's HTTP API. If one provider fails,\n" +
+	Long: "Receives the tenant's webhook gateway, " +
+		"and sends each SMS or call through a provider's HTTP API. If one provider fails,\n" +
 		"it tries the next. It needs the webhook's secret, and no key.",
 }
 

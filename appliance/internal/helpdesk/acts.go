@@ -84,7 +84,8 @@ var acts = []act{
 	},
 	{
 		Name: actReset, Title: "Reset", Button: "Ask the officers",
-		Explanation: "What is ticked ends for good, with all portal sessions and the lock. They get a link with which they set up a new second factor. " +
+		Explanation: "What is ticked ends for good, with all portal sessions and the lock. " +
+			"They get a link with which they set up a new second factor. " +
 			"If all is ticked, whatever is added before the last approval ends too.",
 		proposes: &wire.Resets{}, lists: canBeReset, ticks: canBeReset,
 	},

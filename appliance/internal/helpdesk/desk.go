@@ -59,7 +59,8 @@ type Desk struct {
 func New(c Config, tenant string) *Desk {
 	c.URL = strings.TrimSuffix(c.URL, "/")
 	d := &Desk{
-		Config: c, tenant: tenant, mux: http.NewServeMux(), outbox: newOutbox(c.Listen), reports: newReportReader(c.Keys.Helpdesk),
+		Config: c, tenant: tenant, mux: http.NewServeMux(),
+		outbox: newOutbox(c.Listen), reports: newReportReader(c.Keys.Helpdesk),
 		signIns: &client.Passkeys{Client: c.Keys.Verifier, Tenant: tenant, LogPolicy: c.LogPolicy},
 	}
 	d.guard = guard.New(guard.Config{Site: "helpdesk", CookiePrefix: "strongroom-desk-", Secret: c.Secret, IsHTTPS: d.isHTTPS()})

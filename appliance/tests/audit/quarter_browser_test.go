@@ -26,7 +26,8 @@ func TestAuditReportFiltersInABrowserAndSendsNothing(t *testing.T) {
 	})
 	w.Open(address)
 	filter := func(list, name, value string) {
-		w.UseElement(fmt.Sprintf("#%s [name=%s]", list, name), fmt.Sprintf(`e.value = %q, e.dispatchEvent(new Event("input", {bubbles: true})), "set"`, value))
+		w.UseElement(fmt.Sprintf("#%s [name=%s]", list, name),
+			fmt.Sprintf(`e.value = %q, e.dispatchEvent(new Event("input", {bubbles: true})), "set"`, value))
 	}
 	expectColumn := func(list string, column int, want ...string) {
 		t.Helper()

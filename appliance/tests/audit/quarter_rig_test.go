@@ -102,7 +102,9 @@ func (q *quarter) newSigner(name string) (publicKey string) {
 }
 
 func (q *quarter) connect(config *tls.Config) *client.Client {
-	c, err := client.New(client.Config{Nodes: []string{q.node.Address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
+	c, err := client.New(client.Config{
+		Nodes: []string{q.node.Address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience,
+	})
 	rig.Check(q.t, err)
 	q.t.Cleanup(c.Close)
 	return c
@@ -206,7 +208,10 @@ func (q *quarter) addFactor(owner *quarterFactor, answer *wire.Answer, uri wire.
 	rig.Check(q.t, err)
 	seed, err := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(parsed.Query().Get("secret"))
 	rig.Check(q.t, err)
-	f := &quarterFactor{App: site.App{Clock: q.clock, Seed: seed}, account: owner.account, label: owner.label, id: answer.Issued.Credential, others: 1}
+	f := &quarterFactor{
+		App: site.App{Clock: q.clock, Seed: seed}, account: owner.account, label: owner.label,
+		id: answer.Issued.Credential, others: 1,
+	}
 	q.factors = append(q.factors, f)
 	return f
 }

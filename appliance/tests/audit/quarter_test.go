@@ -64,7 +64,9 @@ func liveThroughQuarter(t *testing.T) *quarter {
 		42: func() { q.tryAfterLeaving(sam, refusedAsSuspended) },
 		48: func() { q.awaitEntry(index.Query{Operation: "delete-account", Outcome: "done"}) },
 		52: func() {
-			q.tryAfterLeaving(&quarterFactor{App: sam.App, account: leaverName, label: leaverName + " (no account at that time)"}, refusedAsWrong)
+			q.tryAfterLeaving(&quarterFactor{
+				App: sam.App, account: leaverName, label: leaverName + " (no account at that time)",
+			}, refusedAsWrong)
 		},
 		62: func() { staff = append(staff, q.hire(leaverName, leaverName+" (account since "+q.date(62)+")")) },
 		70: q.readLog,
@@ -285,7 +287,8 @@ func (q *quarter) checkSearchesMissNothingSilently() {
 	q.expectText(search(0, "--operation", "verify"), "--kind sign-in")
 	q.expectText(search(1, "--operation", "verify-signin"), "the nearest are verify-sign-in")
 	q.expectText(search(1, "--outcome", "acepted"), "the nearest are accepted")
-	q.expectText(search(0, "--tenant", site.Tenant, "--operation", "set-policy", "--from", q.date(31), "--to", q.date(31)), ": 1 found", "Store the whole policy")
+	q.expectText(search(0, "--tenant", site.Tenant, "--operation", "set-policy", "--from", q.date(31), "--to", q.date(31)),
+		": 1 found", "Store the whole policy")
 	q.expectText(search(0, "--tenant", site.Tenant, "--account", leaverName), "erased accounts had this name")
 }
 
@@ -319,7 +322,8 @@ func (q *quarter) checkErasure() {
 	erase(second, 111)
 	for _, name := range []string{leaverName, second} {
 		q.expectText(q.run("jo", 1, "log", "entries", "--tenant", site.Tenant, "--account", name), "no account of this name")
-		q.signIn(&quarterFactor{App: site.App{Clock: q.clock}, account: name}, quarterSignIn{service: "vpn", refusal: refusedAsWrong})
+		q.signIn(&quarterFactor{App: site.App{Clock: q.clock}, account: name},
+			quarterSignIn{service: "vpn", refusal: refusedAsWrong})
 	}
 
 	q.run("jo", 0, "audit", "export", "--out", q.path("whole.tar"), "--names", q.path("whole.names"))

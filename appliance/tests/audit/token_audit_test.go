@@ -104,7 +104,8 @@ func signInAtPrompt(s *site.Site, name string, a *site.App) string {
 	s.T.Helper()
 	code := s.NewBrowser().OpenPrompt(name).EnterCode(a.NextCode()).ReadRedirect().Get("code")
 	return s.CallProvider("/oidc/token", url.Values{
-		"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {site.RedirectURI}, "code_verifier": {site.CodeVerifier},
+		"grant_type": {"authorization_code"}, "code": {code},
+		"redirect_uri": {site.RedirectURI}, "code_verifier": {site.CodeVerifier},
 	}).IDToken
 }
 
@@ -116,7 +117,8 @@ func TestKeptTokenWithAnyChangeNeverAgrees(t *testing.T) {
 	carl := s.HireSSOUser("carl")
 	honest := []string{
 		carl.Authorise(site.TicketsClient, site.AllScopes).RequireTokens(site.TicketsClient).ID,
-		s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword("ann").Submit("/waiver", site.EnrolLater).RequireTokens(site.ChatClient).ID,
+		s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword("ann").
+			Submit("/waiver", site.EnrolLater).RequireTokens(site.ChatClient).ID,
 		signInAtPrompt(s, "CARL", carl.App),
 	}
 	exported := s.ExportLog()
@@ -302,7 +304,9 @@ func TestKeptTokensFromAModuleAgree(t *testing.T) {
 
 func TestKeptTokensAreNotCheckedIfTheExportLacksSomething(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{Company: true, PortalTables: site.OrdinaryClientTables, Level: account.LevelTokenStatements - 1})
+	s := site.Start(t, site.Config{
+		Company: true, PortalTables: site.OrdinaryClientTables, Level: account.LevelTokenStatements - 1,
+	})
 	carl := s.HireSSOUser("carl")
 	s.Node.RaiseLevel()
 	newer := carl.Authorise(site.ChatClient).RequireTokens(site.ChatClient)

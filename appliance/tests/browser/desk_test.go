@@ -146,7 +146,8 @@ func (w *deskWalk) giveBobAPass() (codes []string) {
 func (w *deskWalk) replaceAnnsPhone() {
 	s, t := w.Site, w.Site.T
 	stolenApp, backupCodes := s.EnrolApp(s.InviteWithID("ann"))
-	thief := s.NewBrowser().EnterPassword("ann").Submit("/step/code", site.Fields{"backup": backupCodes[0]}).RequireName("account").Browser
+	thief := s.NewBrowser().EnterPassword("ann").
+		Submit("/step/code", site.Fields{"backup": backupCodes[0]}).RequireName("account").Browser
 	thief.AddPhone(site.AnnsNumber)
 	securityKey := thief.AddPasskey()
 	s.BeginVPN("ann").EnterCode("000000")
@@ -156,11 +157,13 @@ func (w *deskWalk) replaceAnnsPhone() {
 	w.hal.see("person", "Their last recorded attempt, at vpn")
 	w.hal.click("#stolen-phone")
 	w.hal.see("stolen-phone", "untick what is somewhere else")
-	if ticked := w.hal.AwaitScript(`[...document.querySelectorAll("[data-kind]:checked")].map((e) => e.dataset.kind).sort().join()`); ticked != "authenticator,backup_codes,passkey,phone" {
+	ticked := w.hal.AwaitScript(`[...document.querySelectorAll("[data-kind]:checked")].map((e) => e.dataset.kind).sort().join()`)
+	if ticked != "authenticator,backup_codes,passkey,phone" {
 		t.Errorf("at first, these are ticked: %s", ticked)
 	}
 	w.hal.click("[data-kind=passkey]") // she has her security key in her pocket
-	if w.hal.AwaitScript(`"mails to " + new FormData(document.querySelector("#confirm").form).get("mail-to")`) != "mails to null" {
+	recipient := w.hal.AwaitScript(`"mails to " + new FormData(document.querySelector("#confirm").form).get("mail-to")`)
+	if recipient != "mails to null" {
 		t.Error("the main button mails the link to a mailbox that the thief may read")
 	}
 	w.hal.click("#confirm-and-mail")

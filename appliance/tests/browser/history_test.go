@@ -172,7 +172,8 @@ func (w *historyWalk) repeatPassword() {
 }
 
 func (w *historyWalk) signInToApplication() {
-	w.Open(w.site.PortalURL + "/oidc/authorize?" + site.NewAuthorisation("ordinary", site.Fields{"redirect_uri": w.application}).Encode())
+	w.Open(w.site.PortalURL + "/oidc/authorize?" +
+		site.NewAuthorisation("ordinary", site.Fields{"redirect_uri": w.application}).Encode())
 	w.disturb("sso-password", "#sign-in")
 	w.enterPassword("#sign-in")
 	w.confirm("sso-code", w.repeatPassword)
@@ -181,10 +182,11 @@ func (w *historyWalk) signInToApplication() {
 
 func (w *historyWalk) answerPrompt() {
 	challenge := sha256.Sum256([]byte(site.CodeVerifier))
-	pushed := w.site.CallBackChannel(site.BackChannelCall{Path: "/oidc/par", Client: "prompting", Form: site.NewAuthorisation("prompting", site.Fields{
-		"redirect_uri": w.application, "login_hint": w.account,
-		"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256",
-	})})
+	pushed := w.site.CallBackChannel(
+		site.BackChannelCall{Path: "/oidc/par", Client: "prompting", Form: site.NewAuthorisation("prompting", site.Fields{
+			"redirect_uri": w.application, "login_hint": w.account,
+			"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256",
+		})})
 	openPrompt := func() {
 		w.Open(w.site.PortalURL + "/oidc/authorize?client_id=prompting&request_uri=" + pushed.ReadText("request_uri"))
 	}

@@ -20,7 +20,8 @@ func TestJourneysInChromium(t *testing.T) {
 	walkJourneys(chromium.Start(t, "de"))
 }
 
-// walkJourneys follows ann through a portal without a directory, and bob into the app with a link that two mail filters have rewritten.
+// walkJourneys follows ann through a portal without a directory, and bob into the app with a link that two mail filters
+// have rewritten.
 func walkJourneys(c *chromium.Browser) {
 	s := site.Start(c.T, site.Config{PortalWithoutLDAP: true, NeedsCode: true, PortalTables: site.AllowSelfService})
 	w := c.NewWindow()
@@ -67,7 +68,9 @@ func walkJourneys(c *chromium.Browser) {
 	if file := w.UseElement("#save", "e.download"); file != "ACME bob backup-codes.txt" {
 		c.T.Errorf("the app saves its backup codes as %q", file)
 	}
-	if codes := s.Notices.Await(func(n wire.Notice) bool { return n.Data.Account == "bob" && n.Data.Kind == wire.KindBackupCodes }); !codes.Data.WithFirst {
+	if codes := s.Notices.Await(func(n wire.Notice) bool {
+		return n.Data.Account == "bob" && n.Data.Kind == wire.KindBackupCodes
+	}); !codes.Data.WithFirst {
 		c.T.Errorf("the app's backup codes are no part of its enrolment: %+v", codes.Data)
 	}
 }

@@ -182,7 +182,8 @@ func (w *walk) enrolBornProtected() {
 	w.site.ChangePolicy(func(p *wire.Policy) { p.BornProtected = true })
 	w.laptop.Open(w.site.Invite("bob"))
 	w.laptop.Click("#begin")
-	seed, err := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(strings.Join(strings.Fields(w.laptop.Read("#seed")), ""))
+	seed, err := base32.StdEncoding.WithPadding(base32.NoPadding).
+		DecodeString(strings.Join(strings.Fields(w.laptop.Read("#seed")), ""))
 	rig.Check(w.site.T, err)
 	w.laptop.Fill("#code", (&site.App{Clock: w.site.Clock, Seed: seed}).NextCode())
 	w.laptop.Click("#enter")

@@ -227,7 +227,8 @@ ENABLED = false
 func (r *recipes) startGitea() application {
 	dir, home := r.makeOpenFolder(), r.urlOf(giteaOrigin)
 	rig.Check(r.t, os.MkdirAll(dir+"/custom/conf", 0o700))
-	rig.Write(r.t, dir+"/custom/conf/app.ini", fmt.Sprintf(giteaSettings, r.portOf(giteaOrigin), home)+r.readBlock("block:gitea-settings"))
+	rig.Write(r.t, dir+"/custom/conf/app.ini",
+		fmt.Sprintf(giteaSettings, r.portOf(giteaOrigin), home)+r.readBlock("block:gitea-settings"))
 	rig.Write(r.t, dir+"/recipe", "gitea migrate\n"+r.readBlock("block:gitea-setup"))
 	asNobody := fmt.Sprintf("setpriv --reuid=nobody --regid=nogroup --clear-groups env USER=nobody HOME=%s GITEA_WORK_DIR=%[1]s ", dir)
 	rig.Shell(r.t, dir, "chown -R nobody .; "+asNobody+"bash -e recipe")
@@ -236,7 +237,9 @@ func (r *recipes) startGitea() application {
 		name: "Gitea", refusal: "denied",
 		begin: func(w chromium.Window) { goTo(w, home+"/user/oauth2/acme") },
 		requireAdmin: func(w chromium.Window, login string) {
-			w.AwaitScript(fmt.Sprintf(`document.querySelector('a[href="/-/admin"]') && document.querySelector('a[href="/%s"]') ? "seen" : ""`, login))
+			w.AwaitScript(fmt.Sprintf(
+				`document.querySelector('a[href="/-/admin"]') && document.querySelector('a[href="/%s"]') ? "seen" : ""`,
+				login))
 		},
 	}
 }
@@ -254,7 +257,8 @@ Header set X-Access-Token "%{OIDC_access_token}e"
 `
 	rig.Write(r.t, dir+"/conf", conf+settings+r.readBlock("block:apache-settings"))
 	rig.Shell(r.t, dir, `echo "The menu of the week" >menu; chmod -R a+rX .`)
-	apache := rig.Start(r.t, "setsid", "/usr/sbin/apache2", "-d", dir, "-f", "conf", "-DFOREGROUND") // it ends its whole process group
+	// Apache ends its whole process group.
+	apache := rig.Start(r.t, "setsid", "/usr/sbin/apache2", "-d", dir, "-f", "conf", "-DFOREGROUND")
 	rig.AwaitPort(r.t, r.addresses[apacheOrigin])
 	return apache
 }
@@ -276,5 +280,7 @@ func (r *recipes) startApache() application {
 func readApacheHeader(w chromium.Window, r *recipes, name string) string {
 	w.T.Helper()
 	goTo(w, r.urlOf(apacheOrigin)+"/menu")
-	return w.AwaitScript(fmt.Sprintf(`((x) => (x.open("GET", "/menu?" + Math.random(), false), x.send(), x.getResponseHeader(%q) ?? ""))(new XMLHttpRequest())`, name))
+	return w.AwaitScript(fmt.Sprintf(
+		`((x) => (x.open("GET", "/menu?" + Math.random(), false), x.send(), x.getResponseHeader(%q) ?? ""))(new XMLHttpRequest())`,
+		name))
 }

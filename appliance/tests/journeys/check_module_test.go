@@ -26,7 +26,8 @@ func TestPortalCheckRefusesAModuleBelowItsFeatureLevel(t *testing.T) {
 	_, err = s.Frontend.PutAccount(t.Context(), "ann", wire.NewAccount{})
 	rig.Check(t, err)
 	checkPortal := func(ctx context.Context) error {
-		_, err := connect.Portal.Try(ctx, connect.Trial{Config: filepath.Join(s.ConnectorDirs["portal"], "config.toml")}, hclog.NewNullLogger())
+		_, err := connect.Portal.Try(ctx,
+			connect.Trial{Config: filepath.Join(s.ConnectorDirs["portal"], "config.toml")}, hclog.NewNullLogger())
 		return err
 	}
 	rig.Eventually(t, func(ctx context.Context) error { // it passes if the node is too slow to tell

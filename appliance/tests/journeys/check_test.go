@@ -32,7 +32,8 @@ func TestCheckAsksTheDirectory(t *testing.T) {
 	}
 
 	result, err := try("ann@mail.example", "", "")
-	if p := result.Person; err != nil || result.OK != connect.Works || p.Login != "ann" || p.ID != s.Directory.ID("ann") || p.Account != "ann" || p.State != "enrolled" ||
+	if p := result.Person; err != nil || result.OK != connect.Works || p.Login != "ann" ||
+		p.ID != s.Directory.ID("ann") || p.Account != "ann" || p.State != "enrolled" ||
 		!slices.ContainsFunc(p.Groups, func(dn string) bool { return strings.EqualFold(dn, vpn) }) {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -48,7 +49,8 @@ func TestCheckAsksTheDirectory(t *testing.T) {
 		{"", "ou=people", "ou=groups", term.ExitFailure, "finds nobody"},
 		{"", "kind =", "group_base_dn = 'ou=none,dc=acme,dc=example'\nkind =", term.ExitFailure, "group_base_dn"},
 	} {
-		if result, err := try(c.name, c.old, c.new); result.OK != connect.Fails || term.ExitCode(err) != c.code || !strings.Contains(fmt.Sprint(err), c.says) {
+		result, err := try(c.name, c.old, c.new)
+		if result.OK != connect.Fails || term.ExitCode(err) != c.code || !strings.Contains(fmt.Sprint(err), c.says) {
 			t.Errorf("%+v: %+v, %v", c, result, err)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 )
 
 // TestOpenIDBasicAndConfigPlans follows OIDCCBasicTestPlan and OIDCCConfigTestPlan of the OpenID Foundation's conformance suite
-// (github.com/openid-certification/conformance-suite, commit 12f2a4dac). The subtests have the names of its modules, without "oidcc-".
-// "Conformance" in appliance/internal/portal/oidc/DESIGN.md lists where the provider differs.
+// (github.com/openid-certification/conformance-suite, commit 12f2a4dac). The subtests have the names of its modules,
+// without "oidcc-". "Conformance" in appliance/internal/portal/oidc/DESIGN.md lists where the provider differs.
 func TestOpenIDBasicAndConfigPlans(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{PortalTables: site.OrdinaryClientTables})
@@ -74,15 +74,20 @@ func (r relyingPartyRun) signIn(parameters site.Fields) site.Tokens {
 func (r relyingPartyRun) finishFlow(last *site.Page, parameters site.Fields) site.Tokens {
 	r.Helper()
 	sent, back := site.NewAuthorisation(site.ChatClient, parameters), last.ReadRedirect()
-	r.require(back.Get("state") == sent.Get("state") && back.Get("iss") == r.site.PortalURL && len(back.Get("code")) >= 22, "the callback has %v", back)
+	r.require(back.Get("state") == sent.Get("state") && back.Get("iss") == r.site.PortalURL &&
+		len(back.Get("code")) >= 22, "the callback has %v", back)
 	answer := r.site.RequestTokens(site.ChatClient, back.Get("code"))
 	got := r.site.VerifyTokens(answer)
-	r.require(answer.ReadText("token_type") == "Bearer" && answer.Values["expires_in"] != nil && answer.Values["refresh_token"] == nil, "tokens: %v", answer)
-	r.require(answer.Header.Get("Cache-Control") == "no-store" && answer.Header.Get("Content-Type") == "application/json", "headers: %v", answer.Header)
+	r.require(answer.ReadText("token_type") == "Bearer" && answer.Values["expires_in"] != nil &&
+		answer.Values["refresh_token"] == nil, "tokens: %v", answer)
+	r.require(answer.Header.Get("Cache-Control") == "no-store" &&
+		answer.Header.Get("Content-Type") == "application/json", "headers: %v", answer.Header)
 	nonce, _ := got.Claims["nonce"].(string)
-	r.require(got.Claims["iss"] == r.site.PortalURL && got.Claims["aud"] == site.ChatClient && nonce == sent.Get("nonce"), "claims: %v", got.Claims)
+	r.require(got.Claims["iss"] == r.site.PortalURL && got.Claims["aud"] == site.ChatClient &&
+		nonce == sent.Get("nonce"), "claims: %v", got.Claims)
 	now := time.Now()
-	r.require(readTime(got, "exp").After(now) && !readTime(got, "iat").After(now) && now.Sub(readTime(got, "auth_time")) < 5*time.Minute, "times: %v", got.Claims)
+	r.require(readTime(got, "exp").After(now) && !readTime(got, "iat").After(now) &&
+		now.Sub(readTime(got, "auth_time")) < 5*time.Minute, "times: %v", got.Claims)
 	r.requireSubject(r.site.AskUserinfo(got.Access), got)
 	return got
 }
@@ -94,13 +99,15 @@ func readTime(t site.Tokens, claim string) time.Time {
 
 func (r relyingPartyRun) requireSubject(userinfo site.JSONAnswer, of site.Tokens) {
 	r.Helper()
-	r.require(userinfo.Status == http.StatusOK && userinfo.ReadText("sub") == of.Claims["sub"] && userinfo.ReadText("sub") != "", "userinfo: %v", userinfo)
+	r.require(userinfo.Status == http.StatusOK && userinfo.ReadText("sub") == of.Claims["sub"] &&
+		userinfo.ReadText("sub") != "", "userinfo: %v", userinfo)
 }
 
 func (r relyingPartyRun) requireError(parameters site.Fields, want string) {
 	r.Helper()
 	back := r.user.Authorise(site.ChatClient, parameters).ReadRedirect()
-	r.require(back.Get("error") == want && back.Get("state") == "a state" && !back.Has("code"), "the callback has %v, want %s", back, want)
+	r.require(back.Get("error") == want && back.Get("state") == "a state" && !back.Has("code"),
+		"the callback has %v, want %s", back, want)
 }
 
 func (r relyingPartyRun) requireErrorPage(parameters site.Fields) {
@@ -115,7 +122,8 @@ func (r relyingPartyRun) requireSameSignIn(first site.Tokens, parameters site.Fi
 	answer := r.user.Authorise(site.ChatClient, parameters)
 	r.require(answer.Status == http.StatusSeeOther, "the answer is %v", answer)
 	second := r.finishFlow(answer, parameters)
-	r.require(second.Claims["sub"] == first.Claims["sub"] && second.Claims["auth_time"] == first.Claims["auth_time"], "%v, then %v", first.Claims, second.Claims)
+	r.require(second.Claims["sub"] == first.Claims["sub"] && second.Claims["auth_time"] == first.Claims["auth_time"],
+		"%v, then %v", first.Claims, second.Claims)
 }
 
 func (r relyingPartyRun) requireSecondSignIn(parameters site.Fields, wait time.Duration) {
@@ -138,26 +146,33 @@ func (r relyingPartyRun) useCodeTwice() string {
 	last := r.user.SignInAgain(r.user.Authorise(site.ChatClient))
 	first := r.finishFlow(last, nil)
 	second := r.site.RequestTokens(site.ChatClient, last.ReadRedirect().Get("code"))
-	r.require(second.Status == http.StatusBadRequest && second.ReadText("error") == "invalid_grant", "the second use gets %v", second)
+	r.require(second.Status == http.StatusBadRequest && second.ReadText("error") == "invalid_grant",
+		"the second use gets %v", second)
 	return first.Access
 }
 
 // unsignedRequestObject has the header {"alg":"none"}, and the right redirect_uri.
-var unsignedRequestObject = "eyJhbGciOiJub25lIn0." + base64.RawURLEncoding.EncodeToString([]byte(`{"redirect_uri":"`+site.RedirectURI+`"}`)) + "."
+var unsignedRequestObject = "eyJhbGciOiJub25lIn0." +
+	base64.RawURLEncoding.EncodeToString([]byte(`{"redirect_uri":"`+site.RedirectURI+`"}`)) + "."
 
 var conformanceModules = map[string]func(relyingPartyRun){
 	"server": func(r relyingPartyRun) { // and idtoken-signature and userinfo-get, which finishFlow covers
 		claims := r.signIn(nil).Claims
-		r.require(claims["name"] == nil && claims["email"] == nil && claims["preferred_username"] == nil, "without a scope: %v", claims)
+		r.require(claims["name"] == nil && claims["email"] == nil && claims["preferred_username"] == nil,
+			"without a scope: %v", claims)
 	},
-	"response-type-missing": func(r relyingPartyRun) { r.requireError(site.Fields{"response_type": ""}, "unsupported_response_type") },
+	"response-type-missing": func(r relyingPartyRun) {
+		r.requireError(site.Fields{"response_type": ""}, "unsupported_response_type")
+	},
 	"userinfo-post-header": func(r relyingPartyRun) {
 		got := r.signIn(nil)
-		r.requireSubject(r.site.CallBackChannel(site.BackChannelCall{Path: "/oidc/userinfo", Form: url.Values{}, Bearer: got.Access}), got)
+		r.requireSubject(r.site.CallBackChannel(
+			site.BackChannelCall{Path: "/oidc/userinfo", Form: url.Values{}, Bearer: got.Access}), got)
 	},
 	"userinfo-post-body": func(r relyingPartyRun) {
 		got := r.signIn(nil)
-		r.requireSubject(r.site.CallBackChannel(site.BackChannelCall{Path: "/oidc/userinfo", Form: url.Values{"access_token": {got.Access}}}), got)
+		r.requireSubject(r.site.CallBackChannel(
+			site.BackChannelCall{Path: "/oidc/userinfo", Form: url.Values{"access_token": {got.Access}}}), got)
 	},
 	"scope-profile": func(r relyingPartyRun) { r.requireUserinfo(site.Fields{"scope": "openid profile"}, "name", "email") },
 	"scope-email":   func(r relyingPartyRun) { r.requireUserinfo(site.Fields{"scope": "openid email"}, "email", "name") },
@@ -187,7 +202,9 @@ var conformanceModules = map[string]func(relyingPartyRun){
 		answer := r.site.AskUserinfo(r.useCodeTwice())
 		r.require(answer.Status == http.StatusUnauthorized, "the first access token gets %v", answer)
 	},
-	"ensure-registered-redirect-uri": func(r relyingPartyRun) { r.requireErrorPage(site.Fields{"redirect_uri": site.RedirectURI + "/more"}) },
+	"ensure-registered-redirect-uri": func(r relyingPartyRun) {
+		r.requireErrorPage(site.Fields{"redirect_uri": site.RedirectURI + "/more"})
+	},
 	"ensure-request-object-with-redirect-uri": func(r relyingPartyRun) {
 		r.requireErrorPage(site.Fields{"redirect_uri": site.RedirectURI + "_invalid", "request": unsignedRequestObject})
 	},
@@ -211,23 +228,30 @@ var conformanceModules = map[string]func(relyingPartyRun){
 		sum := sha256.Sum256([]byte(site.CodeVerifier))
 		pkce := site.Fields{"code_challenge": base64.RawURLEncoding.EncodeToString(sum[:]), "code_challenge_method": "S256"}
 		code := r.user.SignInAgain(r.user.Authorise(site.ChatClient, pkce)).ReadRedirect().Get("code")
-		r.require(r.site.RequestTokens(site.ChatClient, code).ReadText("error") == "invalid_grant", "the code works without its verifier")
+		r.require(r.site.RequestTokens(site.ChatClient, code).ReadText("error") == "invalid_grant",
+			"the code works without its verifier")
 		form := site.NewTokenRequest(code)
 		form.Set("code_verifier", site.CodeVerifier)
-		r.site.VerifyTokens(r.site.CallBackChannel(site.BackChannelCall{Path: "/oidc/token", Client: site.ChatClient, Form: form}))
+		r.site.VerifyTokens(r.site.CallBackChannel(site.BackChannelCall{
+			Path: "/oidc/token", Client: site.ChatClient, Form: form,
+		}))
 	},
 	"discovery-endpoint-verification": checkDiscovery,
 }
 
 func checkDiscovery(r relyingPartyRun) {
 	metadata := r.site.CallBackChannel(site.BackChannelCall{Path: "/.well-known/openid-configuration"})
-	r.require(metadata.Header.Get("Content-Type") == "application/json" && metadata.ReadText("issuer") == r.site.PortalURL, "discovery: %v", metadata)
-	for _, name := range []string{"authorization_endpoint", "token_endpoint", "userinfo_endpoint", "end_session_endpoint", "jwks_uri"} {
+	r.require(metadata.Header.Get("Content-Type") == "application/json" &&
+		metadata.ReadText("issuer") == r.site.PortalURL, "discovery: %v", metadata)
+	for _, name := range []string{
+		"authorization_endpoint", "token_endpoint", "userinfo_endpoint", "end_session_endpoint", "jwks_uri",
+	} {
 		r.require(strings.HasPrefix(metadata.ReadText(name), r.site.PortalURL+"/"), "%s is %v", name, metadata.Values[name])
 	}
 	for name, want := range map[string]string{
 		"response_types_supported": "code", "subject_types_supported": "public", "id_token_signing_alg_values_supported": "RS256",
-		"scopes_supported": "openid", "claims_supported": "sub", "grant_types_supported": "authorization_code", "code_challenge_methods_supported": "S256",
+		"scopes_supported": "openid", "claims_supported": "sub",
+		"grant_types_supported": "authorization_code", "code_challenge_methods_supported": "S256",
 	} {
 		values, _ := metadata.Values[name].([]any)
 		r.require(slices.Contains(values, any(want)), "%s is %v", name, values)

@@ -54,14 +54,18 @@ func checkOutsidersSeeNothing(d *site.Desk) {
 
 	stranger := d.NewBrowser()
 	first := stranger.Get("/")
-	for _, path := range []string{"/search?q=ann", "/search?q=nobody", "/person?login=ann", "/person?account=ann", "/acts/reset?account=ann", "/proposals/x", "/x"} {
+	for _, path := range []string{
+		"/search?q=ann", "/search?q=nobody", "/person?login=ann", "/person?account=ann", "/acts/reset?account=ann",
+		"/proposals/x", "/x",
+	} {
 		if got := stranger.Get(path); got.Status != first.Status || got.Text() != first.Text() {
 			t.Errorf("at %s, a stranger sees %v", path, got)
 		}
 	}
 	form, _ := first.FindForm("/sign-in", nil)
 	stranger.Post("/acts/suspend-account", form.FillIn(site.Fields{"account": "ann"})).RequireName("sign-in")
-	d.SignIn("hal").Post("/acts/suspend-account", form.FillIn(site.Fields{"account": "ann"})).RequireText("Allow cookies") // another browser's form
+	// The form is another browser's.
+	d.SignIn("hal").Post("/acts/suspend-account", form.FillIn(site.Fields{"account": "ann"})).RequireText("Allow cookies")
 	if !s.ReadAccount("ann").SuspendedAt.IsZero() {
 		t.Error("ann is suspended by a form that nobody of the staff has sent")
 	}
@@ -85,7 +89,9 @@ func checkNamesStayText(d *site.Desk) {
 	account := url.Values{"account": {name}}.Encode()
 	form := hal.Get("/acts/invite?" + account)
 	proposal := form.Submit("/acts/invite", nil).RequireName("proposal")
-	for _, p := range []*site.Page{results, hal.Get("/person?login=ann"), hal.Get("/person?" + account), form, proposal, hal.Get("/")} {
+	for _, p := range []*site.Page{
+		results, hal.Get("/person?login=ann"), hal.Get("/person?" + account), form, proposal, hal.Get("/"),
+	} {
 		if !p.Shows(name) || strings.Contains(p.HTML, "<b>") {
 			t.Errorf("the name isn't text on %v", p)
 		}
@@ -123,7 +129,8 @@ func checkHandoverAcrossInstances(d *site.Desk) {
 	if again := ask(d, hal, "invite", "ann", site.Fields{"mail-to": "ann@mail.example"}); again != mailed {
 		t.Errorf("a double click opens %s and %s", mailed, again)
 	}
-	hal.Get("/acts/invite?account=ann").Submit("/acts/invite", site.Fields{"mail-to": "hal@mail.example"}).RequireText("has changed meanwhile")
+	hal.Get("/acts/invite?account=ann").Submit("/acts/invite", site.Fields{"mail-to": "hal@mail.example"}).
+		RequireText("has changed meanwhile")
 	shown := ask(d, hal, "pass", "ann", site.Fields{"mail-to": "", "hours": "8"})
 	show := hal.Get(shown).Forms()[0].FillIn(nil)
 	hal.Post(shown+"/show", show).RequireText("nothing to show")
@@ -143,7 +150,9 @@ func checkHandoverAcrossInstances(d *site.Desk) {
 	}
 
 	countTickets := func() int {
-		return len(s.ReadLogEntries(wire.LogQuery{Tenant: site.Tenant, Account: "ann", Operation: "hold-ticket", Outcome: "spent"}))
+		return len(s.ReadLogEntries(wire.LogQuery{
+			Tenant: site.Tenant, Account: "ann", Operation: "hold-ticket", Outcome: "spent",
+		}))
 	}
 	before := countTickets()
 	d.StartInstance()
@@ -155,7 +164,8 @@ func checkHandoverAcrossInstances(d *site.Desk) {
 	})
 	hal.Get(mailed).Submit(mailed+"/mail", nil).RequireText("on its way")
 	d.Mail.Got(2, "ann@mail.example", "set up")
-	if toAnn := slices.DeleteFunc(d.Mail.All(), func(m rig.Mail) bool { return m.Recipients[0] != "ann@mail.example" }); len(toAnn) != 2 {
+	toAnn := slices.DeleteFunc(d.Mail.All(), func(m rig.Mail) bool { return m.Recipients[0] != "ann@mail.example" })
+	if len(toAnn) != 2 {
 		t.Errorf("three desks and one button have sent ann %d mails", len(toAnn))
 	}
 	s.EnrolPasskey(link)
@@ -182,13 +192,15 @@ func checkOfficersRules(d *site.Desk) {
 	form.Hidden["credential"] = []string{"backup-codes", s.FindNewestCredential("bob", wire.KindPasskey)}
 	hal.Post("/acts/reset", form.Hidden).RequireText("ends all credentials")
 
-	hal.Get("/acts/suspend-account?account=bob").Submit("/acts/suspend-account", nil).RequireText("suspended by hal at the help desk")
+	hal.Get("/acts/suspend-account?account=bob").Submit("/acts/suspend-account", nil).
+		RequireText("suspended by hal at the help desk")
 	lift := ask(d, hal, "resume-account", "bob", nil)
 	approveAt(d, d.URL, lift)
 	hal.Get("/person?login=bob").RequireText("Nothing here keeps them out")
 	pseudonym := s.ReadLogEntries(wire.LogQuery{Tenant: site.Tenant, Account: "hal", Operation: "verify-passkey"})[0].Account
 	for _, operation := range []string{"suspend-account", "propose-act"} {
-		if detail := s.ReadLogEntries(wire.LogQuery{Operation: operation})[0].Detail; !strings.HasSuffix(detail, "claimed to be for "+pseudonym) {
+		detail := s.ReadLogEntries(wire.LogQuery{Operation: operation})[0].Detail
+		if !strings.HasSuffix(detail, "claimed to be for "+pseudonym) {
 			t.Errorf("the entry of %s says %q, and hal is %s", operation, detail, pseudonym)
 		}
 	}
@@ -223,12 +235,15 @@ func checkKeysAndPolicy(d *site.Desk) {
 		{"staff_group", s.Directory.AddGroup("Others"), term.ExitOK, "olga can't sign in at the desk"},
 	} {
 		var said strings.Builder
-		_, err := connect.Helpdesk.Try(t.Context(), connect.Trial{Config: write(c.key, c.value)}, hclog.New(&hclog.LoggerOptions{Output: &said}))
-		if all := fmt.Sprint(said.String(), err); term.ExitCode(err) != c.code || !strings.Contains(all, c.says) || c.says == "" && said.Len() > 0 {
+		_, err := connect.Helpdesk.Try(t.Context(), connect.Trial{Config: write(c.key, c.value)},
+			hclog.New(&hclog.LoggerOptions{Output: &said}))
+		all := fmt.Sprint(said.String(), err)
+		if term.ExitCode(err) != c.code || !strings.Contains(all, c.says) || c.says == "" && said.Len() > 0 {
 			t.Errorf("with %s = %q, check says: %s", c.key, c.value, all)
 		}
 	}
-	err = connect.Helpdesk.Run(rig.Deadline(t, rig.Patience), write("verifier_credentials", keyOf("enroller")), hclog.NewNullLogger())
+	err = connect.Helpdesk.Run(rig.Deadline(t, rig.Patience),
+		write("verifier_credentials", keyOf("enroller")), hclog.NewNullLogger())
 	if term.ExitCode(err) != term.ExitConfig {
 		t.Errorf("with an enroller's key, the desk ends with %v", err)
 	}

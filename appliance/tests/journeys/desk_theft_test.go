@@ -19,7 +19,9 @@ func checkStolenPhone(d *site.Desk) {
 	securityKey := s.SignInWithCode("cem", app.NextCode()).AddPasskey()
 	s.SignInWithCode("cem", app.NextCode()).ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"})
 	pass := s.IssuePass("cem")
-	s.SignAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: "cem", InvitationSHA256: make([]byte, sha256.Size)}}, Invite: true})
+	s.SignAsOfficers(wire.Resets{
+		Accounts: []wire.Reset{{Account: "cem", InvitationSHA256: make([]byte, sha256.Size)}}, Invite: true,
+	})
 
 	stolen := hal.Get("/acts/stolen-phone?account=cem").RequireText("They have an open invitation")
 	if !strings.Contains(stolen.HTML, `data-kind="`+wire.KindTemporaryPass+`" checked`) {
@@ -27,7 +29,9 @@ func checkStolenPhone(d *site.Desk) {
 	}
 	form, _ := stolen.FindForm("/acts/stolen-phone", nil)
 	sent := form.FillIn(site.Fields{"ask": "yes", "mail-to": ""})
-	sent["credential"] = []string{s.FindNewestCredential("cem", wire.KindAuthenticator), s.FindNewestCredential("cem", wire.KindTemporaryPass)}
+	sent["credential"] = []string{
+		s.FindNewestCredential("cem", wire.KindAuthenticator), s.FindNewestCredential("cem", wire.KindTemporaryPass),
+	}
 	sent.Add("credential", s.FindNewestCredential("cem", wire.KindAppPassword)) // it is gone before the reset names it
 	proposal := hal.Post("/acts/stolen-phone", sent).RequireText("Waiting for officers")
 	if s.BeginVPN("cem").EnterCode(pass[0]).IsAccept() {

@@ -19,8 +19,11 @@ const (
 
 func detourClientTables(d *rig.Directory) string {
 	tables := site.OrdinaryClientTables(d)
-	for id, more := range map[string]string{managingClient: "ask_password = true\nallow_my_account = true", enrollingClient: "allow_enrolment = true"} {
-		tables += fmt.Sprintf("[[oidc.clients]]\nid = %q\nsecret_file = \"secret\"\nredirect_uris = [%q]\n%s\n", id, site.RedirectURI, more)
+	for id, more := range map[string]string{
+		managingClient: "ask_password = true\nallow_my_account = true", enrollingClient: "allow_enrolment = true",
+	} {
+		tables += fmt.Sprintf("[[oidc.clients]]\nid = %q\nsecret_file = \"secret\"\nredirect_uris = [%q]\n%s\n",
+			id, site.RedirectURI, more)
 	}
 	return tables
 }
@@ -35,7 +38,8 @@ func TestDetoursOpenNothingMore(t *testing.T) {
 func checkLogoutEndsDetour(s *site.Site) {
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	b := s.NewBrowser()
-	home := b.Authorise(managingClient).EnterSSOPassword("ann").Submit("/step/account", nil).EnterCode(app.NextCode()).RequireName("account")
+	home := b.Authorise(managingClient).EnterSSOPassword("ann").
+		Submit("/step/account", nil).EnterCode(app.NextCode()).RequireName("account")
 	b.ChangeAccount(site.Fields{"do": "add-backup-codes"}).RequireName("backup-codes")
 	copied := b.Clone()
 	b.LogOut()
@@ -52,11 +56,14 @@ func checkLogoutEndsDetour(s *site.Site) {
 
 func checkPromptEnrolsNobodyForARenamedPerson(s *site.Site) {
 	openPrompt := func() *site.Page {
-		request := site.NewAuthorisation(enrollingClient, site.Fields{"login_hint": "bob", "code_challenge": site.CodeVerifier, "code_challenge_method": "S256"})
+		request := site.NewAuthorisation(enrollingClient, site.Fields{
+			"login_hint": "bob", "code_challenge": site.CodeVerifier, "code_challenge_method": "S256",
+		})
 		pushed := s.CallBackChannel(site.BackChannelCall{Path: oidc.PushPath, Client: enrollingClient, Form: request})
 		b := s.NewBrowser()
 		b.Get("/")
-		return b.Get(oidc.AuthorizePath + "?" + url.Values{"client_id": {enrollingClient}, "request_uri": {pushed.ReadText("request_uri")}}.Encode())
+		return b.Get(oidc.AuthorizePath + "?" +
+			url.Values{"client_id": {enrollingClient}, "request_uri": {pushed.ReadText("request_uri")}}.Encode())
 	}
 	s.InviteWithID("bob")
 	openPrompt().RequireName("passkey")

@@ -49,15 +49,19 @@ func TestMyAccountDescribesADeviceAndReportsItLost(t *testing.T) {
 	s := site.Start(t, site.Config{})
 	phone := s.InviteOwnApp("ann", false)
 	b := s.SignInWithCode("ann", phone.Offline.NextCode())
-	b.Get("/").RequireText("<b>Phone</b>").RequireText("Model Pixel 9 System Web app, Android 16").RequireText("Shows codes Yes Notifications Off")
+	b.Get("/").RequireText("<b>Phone</b>").RequireText("Model Pixel 9 System Web app, Android 16").
+		RequireText("Shows codes Yes Notifications Off")
 	b.ChangeAccount(site.Fields{"do": "erased", "id": phone.ID}).RequireText("only second factor")
 
 	authenticator := b.ChangeAccount(site.Fields{"do": "add-app"})
 	authenticator.EnterFirstCode(authenticator.ScanSeed())
 	b.ChangeAccount(site.Fields{"do": "lost", "id": phone.ID}).RequireText("It is reported lost").RequireText("Reported")
-	phone.Browser.EnterPassword("ann").RequireName("step").EnterCode(phone.Offline.NextCode()).RequireText("That code is not right")
+	phone.Browser.EnterPassword("ann").RequireName("step").
+		EnterCode(phone.Offline.NextCode()).RequireText("That code is not right")
 	b.ChangeAccount(site.Fields{"do": "erased", "id": phone.ID}).RequireText("It is reported erased")
-	if !slices.ContainsFunc(s.ReadAccount("ann").Credentials, func(k wire.Credential) bool { return k.ID == phone.ID && k.State == wire.StateErased }) {
+	if !slices.ContainsFunc(s.ReadAccount("ann").Credentials, func(k wire.Credential) bool {
+		return k.ID == phone.ID && k.State == wire.StateErased
+	}) {
 		t.Error("the cluster doesn't list the device as erased")
 	}
 }
@@ -98,7 +102,9 @@ func TestOwnDeviceCountsOnlyWhereATrustedBrowserDoes(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{})
 	phone := s.InviteOwnApp("ann", true)
-	for _, demand := range []site.Fields{{"prompt": "login"}, {"max_age": "60"}, {"claims": `{"id_token":{"amr":{"essential":true,"values":["otp"]}}}`}} {
+	for _, demand := range []site.Fields{
+		{"prompt": "login"}, {"max_age": "60"}, {"claims": `{"id_token":{"amr":{"essential":true,"values":["otp"]}}}`},
+	} {
 		phone.Browser.OpenPrompt("ann", demand).RequireName("step")
 	}
 	usual := s.Policy

@@ -29,7 +29,8 @@ var setupLinkPattern = regexp.MustCompile(`id="this-device" href="([^"]+)"`)
 // askForDevicePass returns the link that "My account" shows as a QR code.
 func askForDevicePass(b *site.Browser) (link string) {
 	b.Site.T.Helper()
-	return html.UnescapeString(site.FindGroup(setupLinkPattern, b.ChangeAccount(site.Fields{"do": "add-device"}).RequireName("device-setup").HTML))
+	return html.UnescapeString(site.FindGroup(setupLinkPattern,
+		b.ChangeAccount(site.Fields{"do": "add-device"}).RequireName("device-setup").HTML))
 }
 
 func expectProblem(t testing.TB, what, got, want string) {
@@ -163,7 +164,8 @@ func TestDevicePassWorksForOneKeyWhileItsProofCounts(t *testing.T) {
 	browser := s.SignInWithCode("ann", authenticator.NextCode())
 
 	link := askForDevicePass(browser)
-	expectProblem(t, "another account", s.NewWebApp().Enrol(strings.Replace(link, "account=ann", "account=bob", 1), false), "pass")
+	expectProblem(t,
+		"another account", s.NewWebApp().Enrol(strings.Replace(link, "account=ann", "account=bob", 1), false), "pass")
 	app := enrolWebApp(s, link)
 	expectProblem(t, "another key", s.NewWebApp().Enrol(link, false), "pass")
 	expectProblem(t, "backup codes beside other factors", app.PostSigned("begin-backup-codes", nil, nil), "use-account-page")
@@ -209,6 +211,8 @@ func TestAccountPageNeverLeavesOnlyTheApp(t *testing.T) {
 	step := s.NewBrowser().EnterPassword("ann")
 	code, _ := app.Allow(app.AwaitInbox("").Requests[0])
 	browser := step.EnterCode(code).RequireName("account").Browser
-	browser.ChangeAccount(site.Fields{"do": "remove", "id": s.FindNewestCredential("ann", wire.KindAuthenticator)}).RequireText("It is removed")
-	browser.ChangeAccount(site.Fields{"do": "remove", "id": s.FindNewestCredential("ann", wire.KindBackupCodes)}).RequireText("your only second factor")
+	browser.ChangeAccount(site.Fields{"do": "remove", "id": s.FindNewestCredential("ann", wire.KindAuthenticator)}).
+		RequireText("It is removed")
+	browser.ChangeAccount(site.Fields{"do": "remove", "id": s.FindNewestCredential("ann", wire.KindBackupCodes)}).
+		RequireText("your only second factor")
 }

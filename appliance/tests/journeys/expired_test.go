@@ -21,15 +21,18 @@ func TestDirectoryTellsOnlyTheOwnerOfAnExpiredPassword(t *testing.T) {
 		t.Errorf("the VPN answers the right password with %v", reply)
 	}
 	for name, password := range map[string]string{"ann": "a wrong one", "bob": rig.Password, "nobody": rig.Password} {
-		s.NewBrowser().Get("/").Submit("/", site.Fields{"user": name, "password": password}).RequireText("That name and password don't go together")
-		if reply := s.AskRADIUS(site.RADIUSRequest{Gateway: site.VPNGateway, Name: name, Typed: password}); reply.IsChallenge() || !reply.HasOnlyHint() {
+		s.NewBrowser().Get("/").Submit("/", site.Fields{"user": name, "password": password}).
+			RequireText("That name and password don't go together")
+		reply := s.AskRADIUS(site.RADIUSRequest{Gateway: site.VPNGateway, Name: name, Typed: password})
+		if reply.IsChallenge() || !reply.HasOnlyHint() {
 			t.Errorf("the VPN answers %s with %v", name, reply)
 		}
 	}
 	for _, connector := range []string{"portal", "radius"} {
 		log := s.ReadLog(connector)
 		for login, reason := range map[string]string{"ann": "password has expired", "bob": "has locked the person"} {
-			if !hasLineWith(log, reason, "login="+login) || strings.Contains(log, "nobody\"") || strings.Contains(log, "=nobody") {
+			if !hasLineWith(log, reason, "login="+login) ||
+				strings.Contains(log, "nobody\"") || strings.Contains(log, "=nobody") {
 				t.Errorf("the log of %s lacks %q for %s, or has an unknown name:\n%s", connector, reason, login, log)
 			}
 		}
@@ -52,7 +55,9 @@ func TestDirectoryTakesANewPasswordAfterTheSecondFactor(t *testing.T) {
 	change := func(page *site.Page, old, new, again string) *site.Page {
 		return page.Submit("/password", site.Fields{"password": old, "new": new, "again": again})
 	}
-	for login, expire := range map[string]func(string){"cara": s.Directory.ExpirePassword, "dora": s.Directory.DemandNewPassword} {
+	for login, expire := range map[string]func(string){
+		"cara": s.Directory.ExpirePassword, "dora": s.Directory.DemandNewPassword,
+	} {
 		e := hireEmployee(s, login)
 		expire(login)
 		e.trusted.Restart()
@@ -65,7 +70,8 @@ func TestDirectoryTakesANewPasswordAfterTheSecondFactor(t *testing.T) {
 		form = change(form, "a wrong one", newPassword, newPassword).RequireText("don't go together")
 		form = change(form, rig.Password, "short", "short").RequireName("new-password").RequireText("short")
 		change(form, rig.Password, newPassword, newPassword).RequireName("account").RequireText("Your password is changed")
-		change(form, newPassword, "yet another one", "yet another one").RequireText("Please begin again") // the cluster has ended its proof
+		// The cluster has ended its proof.
+		change(form, newPassword, "yet another one", "yet another one").RequireText("Please begin again")
 		takesOld := s.BeginVPN(login).IsChallenge() && !s.Directory.TakesFormerPassword()
 		if !s.JoinWiFi(login, newPassword+","+e.app.NextCode()).IsAccept() || takesOld {
 			t.Errorf("%s: RADIUS refuses the new password, or takes the old one", login)

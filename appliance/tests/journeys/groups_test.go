@@ -143,7 +143,8 @@ func TestChangeOfAGroupInTheDirectoryGivesNobodyAccess(t *testing.T) {
 
 			if s.Directory.MakeList("Chosen") {
 				s.expectAccess("it became a list", [2]string{"- - - - restricted in Chosen", atFirst[1]})
-				if warnings, err := s.CheckConnector(connect.RADIUS); err != nil || strings.Count(warnings, "is a distribution list") != 5 {
+				warnings, err := s.CheckConnector(connect.RADIUS)
+				if err != nil || strings.Count(warnings, "is a distribution list") != 5 {
 					t.Errorf("the check says %v, and warns:\n%s", err, warnings)
 				}
 			}
@@ -202,7 +203,8 @@ func TestDirectoryGroupThatIsEmptiedAndDeletedLocksNobodyOut(t *testing.T) {
 
 func TestClientWithoutAskPasswordTakesAllowedGroups(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{Company: true, PortalTables: func(d *rig.Directory) string { // it goes on with the wiki's table
+	// PortalTables goes on with the wiki's table.
+	s := site.Start(t, site.Config{Company: true, PortalTables: func(d *rig.Directory) string {
 		return fmt.Sprintf("allowed_groups = [%q]", d.AddGroup("Writers", "ann"))
 	}})
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))

@@ -17,10 +17,13 @@ func TestPasskeyAnswerCountsOnlyAtItsOwnOrigin(t *testing.T) {
 	s, d := site.StartWithDesk(t)
 	d.EnrolStaff("hal")
 	key := d.Passkeys["hal"]
-	atDesk := d.EnterName(d.NewBrowser(), "hal").AnswerFromOrigin("/sign-in/passkey", key, s.PortalURL).RequireText("That passkey was refused")
+	atDesk := d.EnterName(d.NewBrowser(), "hal").
+		AnswerFromOrigin("/sign-in/passkey", key, s.PortalURL).RequireText("That passkey was refused")
 	d.TouchPasskey(atDesk, "/sign-in/passkey", key).RequireName("home")
-	s.NewBrowser().EnterPassword("hal").AnswerFromOrigin("/step/passkey", key, d.URL).RequireName("step").UsePasskey(key).RequireName("account")
-	if newest := s.ReadLogEntries(wire.LogQuery{Operation: "verify-passkey"})[0]; !strings.Contains(newest.Detail, "origin "+s.PortalURL) {
+	s.NewBrowser().EnterPassword("hal").AnswerFromOrigin("/step/passkey", key, d.URL).
+		RequireName("step").UsePasskey(key).RequireName("account")
+	newest := s.ReadLogEntries(wire.LogQuery{Operation: "verify-passkey"})[0]
+	if !strings.Contains(newest.Detail, "origin "+s.PortalURL) {
 		t.Errorf("the log says %q", newest.Detail)
 	}
 }
@@ -31,7 +34,8 @@ func TestPasskeyFromACodeWaitsAtTheDesk(t *testing.T) {
 	for _, name := range []string{"hal", "olga"} {
 		app, _ := s.EnrolApp(s.Invite(name))
 		d.Passkeys[name] = s.SignInWithCode(name, app.NextCode()).AddPasskey()
-		d.TouchPasskey(d.EnterName(d.NewBrowser(), name), "/sign-in/passkey", d.Passkeys[name]).RequireName("sign-in").RequireText("added with a code")
+		d.TouchPasskey(d.EnterName(d.NewBrowser(), name), "/sign-in/passkey", d.Passkeys[name]).
+			RequireName("sign-in").RequireText("added with a code")
 	}
 	s.NameOfficers("olga")
 	d.SignIn("olga")
@@ -57,7 +61,9 @@ func TestPasskeyIsWorthWhatHasAddedIt(t *testing.T) {
 		t.Errorf("the token is %+v", token)
 	}
 	thief.Get("/").RequireText("counts as a code until")
-	warning := s.Notices.Await(func(n wire.Notice) bool { return n.Type == wire.NoticeCredentialAdded && !n.Data.LinkToken.IsZero() })
+	warning := s.Notices.Await(func(n wire.Notice) bool {
+		return n.Type == wire.NoticeCredentialAdded && !n.Data.LinkToken.IsZero()
+	})
 	s.NewBrowser().OpenLink(s.MakeLink("/veto", "ann", warning.Data.LinkToken)).RequireText("It is stopped")
 	thief.Get("/").RequireName("password")
 	s.NewBrowser().EnterPassword("ann").UsePasskey(second).RequireName("step").UsePasskey(own).RequireName("account")
@@ -124,7 +130,8 @@ func TestNewPasswordInTheDirectoryEndsAllThatBeganBefore(t *testing.T) {
 	if token := s.RedeemCode(code); token != nil {
 		t.Errorf("the authorisation code gets the token %+v", token)
 	}
-	session.Get("/").Submit("/", site.Fields{"user": "ann", "password": site.ChosenPassword}).EnterCode(app.NextCode()).RequireName("account")
+	session.Get("/").Submit("/", site.Fields{"user": "ann", "password": site.ChosenPassword}).
+		EnterCode(app.NextCode()).RequireName("account")
 }
 
 func TestStricterPolicyEndsJustTheSessionsThatItRefuses(t *testing.T) {
@@ -156,7 +163,9 @@ func TestStricterPolicyEndsJustTheSessionsThatItRefuses(t *testing.T) {
 func TestOfficerApprovesForNoAccountWithTheirName(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{})
-	for account, person := range map[string]*wire.Person{"ann": nil, "Ann@acme.example": nil, "e1234": {ID: "1234", Login: "ANN"}} {
+	for account, person := range map[string]*wire.Person{
+		"ann": nil, "Ann@acme.example": nil, "e1234": {ID: "1234", Login: "ANN"},
+	} {
 		_, err := s.Frontend.PutAccount(t.Context(), account, wire.NewAccount{Person: person})
 		rig.Check(t, err)
 		if err := s.ApproveAsNewOfficer("ann", account); err == nil || !strings.Contains(err.Error(), "other officers") {
@@ -185,7 +194,8 @@ func TestStolenPhoneLeavesTheThiefNothingNew(t *testing.T) {
 		t.Error("the backup codes aren't ticked")
 	}
 	form, _ := report.FindForm("/acts/stolen-phone", nil)
-	proposal := hal.Post("/acts/stolen-phone", form.FillIn(site.Fields{"ask": "yes", "credential": ticked})).RequireText("also ends")
+	proposal := hal.Post("/acts/stolen-phone", form.FillIn(site.Fields{"ask": "yes", "credential": ticked})).
+		RequireText("also ends")
 	if thief.IsSignedIn() || s.BeginVPN("ann").EnterCode(unfinished.NextCode()).IsAccept() {
 		t.Error("a session or an unfinished app outlasts the report")
 	}

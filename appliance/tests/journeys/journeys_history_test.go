@@ -14,7 +14,9 @@ import (
 
 func TestJourneysBesideTheStraightWay(t *testing.T) {
 	t.Parallel()
-	runJourneys(t, site.Config{EnrolWithPassword: true, Policy: site.AllowRecovery, PortalTables: site.OrdinaryClientTables}, []journey{
+	runJourneys(t, site.Config{
+		EnrolWithPassword: true, Policy: site.AllowRecovery, PortalTables: site.OrdinaryClientTables,
+	}, []journey{
 		{"the history gives no secret away", "ann", searchHistory},
 		{"only the same step in the same browser shares a sign-in", "bob", repeatSteps},
 		{"a long request gets no long redirect", "cem", sendLongRequest},
@@ -84,7 +86,8 @@ func sendLongRequest(s *site.Site, name string) {
 }
 
 func reportOnlyPhoneLost(s *site.Site, name string) {
-	phone := s.NewBrowser().Get("/invitation").Submit("/invitation", site.Fields{"link": s.Invite(name), "with": "device"}).ScanDeviceCode()
+	phone := s.NewBrowser().Get("/invitation").
+		Submit("/invitation", site.Fields{"link": s.Invite(name), "with": "device"}).ScanDeviceCode()
 	b := s.SignInWithCode(name, phone.Offline.NextCode())
 	b.ChangeAccount(site.Fields{"do": "lost", "id": phone.ID}).RequireText("only second factor")
 	codes := b.ChangeAccount(site.Fields{"do": "add-backup-codes"}).ReadBackupCodes()
@@ -130,7 +133,9 @@ func signOutEverywhere(s *site.Site, name string) {
 func lookForHelp(s *site.Site, name string) {
 	s.EnrolPasskey(s.Invite(name))
 	b := s.NewBrowser()
-	pages := []*site.Page{b.Get("/"), b.Get("/forgot"), b.Authorise(site.TicketsClient), b.EnterPassword(name), b.OpenPrompt(name)}
+	pages := []*site.Page{
+		b.Get("/"), b.Get("/forgot"), b.Authorise(site.TicketsClient), b.EnterPassword(name), b.OpenPrompt(name),
+	}
 	for _, k := range s.ReadAccount(name).Credentials {
 		s.SuspendCredential(name, k.ID)
 	}
@@ -143,7 +148,8 @@ func lookForHelp(s *site.Site, name string) {
 	b.Get("/lost").RequireText("Ask for a reset").RequireText("Recover your account")
 	start := b.Get("/recovery").RequireText("can reset it instead")
 	for range 2 {
-		start.Submit("/recovery/start", site.Fields{"user": name, "password": rig.Password}).RequireText("Your recovery is waiting")
+		start.Submit("/recovery/start", site.Fields{"user": name, "password": rig.Password}).
+			RequireText("Your recovery is waiting")
 	}
 }
 
@@ -166,16 +172,20 @@ func enrolByID(s *site.Site, name string) {
 	s.NewBrowser().EnterPassword(name) // which stores the person's id
 	id := s.ReadAccount(name).Person.ID
 	link := s.Invite(id)
-	if qrCode := s.NewBrowser().OpenLink(link); !strings.Contains(html.UnescapeString(qrCode.HTML), "otpauth://totp/ACME:"+name+"?") {
+	qrCode := s.NewBrowser().OpenLink(link)
+	if !strings.Contains(html.UnescapeString(qrCode.HTML), "otpauth://totp/ACME:"+name+"?") {
 		s.T.Errorf("the app gets another label from %v", qrCode)
 	}
 	invitation := s.NewBrowser().Get("/invitation")
 	invitation.Submit("/invitation", site.Fields{"link": link, "with": "device"}).RequireText("sign-ins for " + name)
-	invitation.Submit("/invitation", site.Fields{"link": s.MakeLink("/invitation", id, site.NewToken()), "with": "device"}).RequireText("sign-ins for " + id)
+	invitation.Submit("/invitation", site.Fields{
+		"link": s.MakeLink("/invitation", id, site.NewToken()), "with": "device",
+	}).RequireText("sign-ins for " + id)
 }
 
 func goBackFromFirstTry(s *site.Site, name string) {
 	key, creation := site.NewPasskey(), s.NewBrowser().OpenLinkForPasskey(s.Invite(name))
 	creation.Reload().CreatePasskey(key)
-	creation.Reload().RequireText("no backup codes yet").Submit("/step/back", nil).UsePasskey(key).RequireText("Save your backup codes")
+	creation.Reload().RequireText("no backup codes yet").Submit("/step/back", nil).
+		UsePasskey(key).RequireText("Save your backup codes")
 }

@@ -23,7 +23,9 @@ func startMailingSite(t *testing.T, config site.Config) (*site.Site, *rig.MailSe
 	config.PortalTables = func(*rig.Directory) string { return smtp.Table(smtp.SMTPS) }
 
 	s := site.Start(t, config)
-	_, err := s.Operator.PutWebhook(t.Context(), site.Tenant, "frontend", wire.Webhook{URL: s.PortalURL + "/notices", Secret: wire.NewSecret(secret)})
+	_, err := s.Operator.PutWebhook(t.Context(), site.Tenant, "frontend", wire.Webhook{
+		URL: s.PortalURL + "/notices", Secret: wire.NewSecret(secret),
+	})
 	rig.Check(t, err)
 	return s, smtp
 }
@@ -53,7 +55,8 @@ func TestMailsComeOnlyWithAReason(t *testing.T) {
 	}
 
 	const ann = "ann@mail.example"
-	if last := smtp.Got(1, ann, "last backup code"); !strings.Contains(last.Body, "None is left") || last.Link() != s.PortalURL+"/" {
+	last := smtp.Got(1, ann, "last backup code")
+	if !strings.Contains(last.Body, "None is left") || last.Link() != s.PortalURL+"/" {
 		t.Errorf("the mail about the last code is:\n%s", last.Body)
 	}
 	if enrolled := smtp.Got(1, ann, "is set up"); strings.Contains(enrolled.Body, "change your password") {

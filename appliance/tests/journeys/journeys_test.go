@@ -82,7 +82,8 @@ func endOnlyWhenAsked(s *site.Site, name string) {
 	app, old := s.EnrolApp(s.Invite(name))
 	b := s.SignInWithCode(name, app.NextCode())
 	id := s.FindNewestCredential(name, wire.KindAuthenticator)
-	b.Get("/").Submit("/change", site.Fields{"do": "suspend", "id": id}).RequireText("Suspend this?").RequireText("this signs you out")
+	b.Get("/").Submit("/change", site.Fields{"do": "suspend", "id": id}).
+		RequireText("Suspend this?").RequireText("this signs you out")
 	question := b.Get("/").Submit("/change", site.Fields{"do": "add-backup-codes"}).RequireText("Replace your backup codes?")
 	s.SignInWithCode(name, old[0])
 	s.SignInWithCode(name, app.NextCode())
@@ -121,7 +122,8 @@ func pasteRewrittenLink(s *site.Site, name string) {
 		f, _ := b.Get("/invitation").FindForm("/invitation", nil)
 		return strings.Contains(b.Post("/invitation/state", f.FillIn(site.Fields{"link": link})).HTML, `"over":true`)
 	}
-	if isOver(link) || !isOver(s.MakeLink("/invitation", name, site.NewToken())) || !isOver(s.MakeLink("/invitation", "nobody", site.NewToken())) {
+	if isOver(link) || !isOver(s.MakeLink("/invitation", name, site.NewToken())) ||
+		!isOver(s.MakeLink("/invitation", "nobody", site.NewToken())) {
 		s.T.Error("a fresh link looks used, or a wrong one fresh")
 	}
 	rewritten := "https://eur03.safelinks.protection.outlook.com/?url=" + url.QueryEscape(link) + "&data=05%7C02&reserved=0"
@@ -136,7 +138,8 @@ func offerOnlyWhatWorks(s *site.Site, name string) {
 	app, _ := s.EnrolApp(s.Invite(name))
 	b := s.SignInWithCode(name, app.NextCode())
 	for number, want := range map[string]string{"+1 415 555 0133": "sends no codes to that number", "+41 44 555 01 6": "Check"} {
-		if answer := b.ChangeAccount(site.Fields{"do": "add-phone", "number": number, "channel": wire.ChannelText}); !answer.Shows(want) || answer.Shows("Not confirmed") {
+		answer := b.ChangeAccount(site.Fields{"do": "add-phone", "number": number, "channel": wire.ChannelText})
+		if !answer.Shows(want) || answer.Shows("Not confirmed") {
 			s.T.Errorf("%s gets %v", number, answer)
 		} else if !strings.Contains(html.UnescapeString(answer.HTML), `value="`+number+`"`) {
 			s.T.Errorf("%s has to be typed again", number)
@@ -154,7 +157,9 @@ func offerOnlyWhatWorks(s *site.Site, name string) {
 }
 
 func redirectOtherHost(s *site.Site, _ string) {
-	for path, want := range map[string]string{"/invitation": s.PortalURL + "/invitation?moved=1", "/invitation?moved=1": "", oidc.KeysPath: ""} {
+	for path, want := range map[string]string{
+		"/invitation": s.PortalURL + "/invitation?moved=1", "/invitation?moved=1": "", oidc.KeysPath: "",
+	} {
 		request, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, s.PortalURL+path, nil)
 		rig.Check(s.T, err)
 		request.Host = "2fa.old.example"

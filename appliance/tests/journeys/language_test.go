@@ -52,7 +52,8 @@ func TestCompanyTextStaysTextOnPagesAndInTheApp(t *testing.T) {
 	s := site.Start(t, site.Config{PortalKeys: fmt.Sprintf("texts_dir = %q", folder)})
 	for _, path := range []string{"/", "/key/"} {
 		p := newBrowserIn(s, "ar", "").Get(path)
-		if strings.Contains(p.HTML, "<script>alert") || !strings.Contains(p.HTML, "&lt;script&gt;alert") || !strings.Contains(p.HTML, `lang="ar" dir="rtl"`) {
+		if strings.Contains(p.HTML, "<script>alert") || !strings.Contains(p.HTML, "&lt;script&gt;alert") ||
+			!strings.Contains(p.HTML, `lang="ar" dir="rtl"`) {
 			t.Errorf("%s is %s", path, p.HTML)
 		}
 	}
@@ -70,7 +71,8 @@ func TestPushIsInTheLanguageOfItsApp(t *testing.T) {
 	app, phone := s.InviteOwnApp("ann", false), s.service.Subscribe(s.sealer.PublicKey())
 	subscription := push.Subscription{Endpoint: phone.Endpoint, P256DH: phone.P256DH, Auth: phone.Auth}
 	for language, want := range map[string]string{"de": "ACME: Anmeldeanfrage", "xx": "ACME: sign-in request"} {
-		if answer := app.CallSigned("subscribe", site.Object{"subscription": subscription, "language": language}); answer.Problem != "" {
+		answer := app.CallSigned("subscribe", site.Object{"subscription": subscription, "language": language})
+		if answer.Problem != "" {
 			t.Fatal(answer)
 		}
 		s.beginSignIn("ann")

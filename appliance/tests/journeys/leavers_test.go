@@ -33,7 +33,8 @@ func hireEmployee(s *site.Site, login string) *employee {
 	e.session = s.SignInWithCode(login, e.app.NextCode())
 	e.passkey = e.session.AddPasskey()
 	e.appPassword = e.session.ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"}).ReadAppPassword()
-	e.trusted.EnterPassword(login).Submit("/step/code", site.Fields{"code": e.app.NextCode(), "trust": "yes"}).RequireName("account")
+	e.trusted.EnterPassword(login).
+		Submit("/step/code", site.Fields{"code": e.app.NextCode(), "trust": "yes"}).RequireName("account")
 	return e
 }
 
@@ -64,23 +65,33 @@ func (e *employee) prepareWaysIn(lemonLDAP func(name, code string) bool) waysIn 
 		return first.IsChallenge() && first.EnterCode(e.app.NextCode()).IsAccept()
 	}
 	return waysIn{
-		"a challenge that was open":     func() bool { return openChallenge.EnterCode(e.app.NextCode()).IsAccept() },
-		"a code page that was open":     func() bool { return byCode(openStep).Name() == "account" },
-		"a prompt that was open":        func() bool { return byPasskey(openPrompt).ReadRedirect().Has("code") },
-		"an OpenID code":                func() bool { return s.RedeemCode(issuedCode) != nil },
-		"a session":                     func() bool { return e.session.Clone().IsSignedIn() },
-		"portal, password and code":     func() bool { return answer(s.NewBrowser().EnterPassword(e.login), byCode).Name() == "account" },
-		"portal, password and passkey":  func() bool { return answer(s.NewBrowser().EnterPassword(e.login), byPasskey).Name() == "account" },
-		"OpenID, passkey":               func() bool { return answer(s.NewBrowser().OpenPrompt(e.login), byPasskey).ReadRedirect().Has("code") },
-		"OpenID, trusted browser":       func() bool { return e.trusted.OpenPrompt(e.login).ReadRedirect().Has("code") },
-		"RADIUS, password and code":     func() bool { return s.JoinWiFi(e.login, rig.Password+","+e.app.NextCode()).IsAccept() },
-		"RADIUS, password, backup code": func() bool { return s.JoinWiFi(e.login, rig.Password+","+e.takeBackupCode()).IsAccept() },
-		"RADIUS, app secret":            func() bool { return s.JoinWiFi(e.login, e.appPassword).IsAccept() },
-		"privacyIDEA, code":             func() bool { return byPlugin(e.login) },
-		"privacyIDEA, by the id":        func() bool { return byPlugin(id) },
-		"LemonLDAP::NG, code":           func() bool { return lemonLDAP(e.login, e.app.NextCode()) },
-		"PAM, backup code":              func() bool { return s.AskPAM(s.LDAPTable(), e.login, e.takeBackupCode()) == "accepted" },
-		"PAM, app secret":               func() bool { return s.AskPAM(s.LDAPTable(), e.login, e.appPassword) == "accepted" },
+		"a challenge that was open": func() bool { return openChallenge.EnterCode(e.app.NextCode()).IsAccept() },
+		"a code page that was open": func() bool { return byCode(openStep).Name() == "account" },
+		"a prompt that was open":    func() bool { return byPasskey(openPrompt).ReadRedirect().Has("code") },
+		"an OpenID code":            func() bool { return s.RedeemCode(issuedCode) != nil },
+		"a session":                 func() bool { return e.session.Clone().IsSignedIn() },
+		"portal, password and code": func() bool {
+			return answer(s.NewBrowser().EnterPassword(e.login), byCode).Name() == "account"
+		},
+		"portal, password and passkey": func() bool {
+			return answer(s.NewBrowser().EnterPassword(e.login), byPasskey).Name() == "account"
+		},
+		"OpenID, passkey": func() bool {
+			return answer(s.NewBrowser().OpenPrompt(e.login), byPasskey).ReadRedirect().Has("code")
+		},
+		"OpenID, trusted browser":   func() bool { return e.trusted.OpenPrompt(e.login).ReadRedirect().Has("code") },
+		"RADIUS, password and code": func() bool { return s.JoinWiFi(e.login, rig.Password+","+e.app.NextCode()).IsAccept() },
+		"RADIUS, password, backup code": func() bool {
+			return s.JoinWiFi(e.login, rig.Password+","+e.takeBackupCode()).IsAccept()
+		},
+		"RADIUS, app secret":     func() bool { return s.JoinWiFi(e.login, e.appPassword).IsAccept() },
+		"privacyIDEA, code":      func() bool { return byPlugin(e.login) },
+		"privacyIDEA, by the id": func() bool { return byPlugin(id) },
+		"LemonLDAP::NG, code":    func() bool { return lemonLDAP(e.login, e.app.NextCode()) },
+		"PAM, backup code": func() bool {
+			return s.AskPAM(s.LDAPTable(), e.login, e.takeBackupCode()) == "accepted"
+		},
+		"PAM, app secret": func() bool { return s.AskPAM(s.LDAPTable(), e.login, e.appPassword) == "accepted" },
 	}
 }
 
@@ -149,7 +160,8 @@ func TestDirectoryClosesTheDeviceOfALeaver(t *testing.T) {
 	request := phone.AwaitInbox("").Requests[0]
 	s.Directory.Disable("ann")
 	var answer struct{}
-	if _, problem := phone.Allow(request); problem != "not-eligible" || phone.PostSigned("begin-backup-codes", struct{}{}, &answer) != "not-eligible" {
+	if _, problem := phone.Allow(request); problem != "not-eligible" ||
+		phone.PostSigned("begin-backup-codes", struct{}{}, &answer) != "not-eligible" {
 		t.Errorf("a leaver's device allows a sign-in (%q), or begins to make backup codes", problem)
 	}
 	s.Directory.Enable("ann")
@@ -170,7 +182,8 @@ func TestDirectoryGivesANewcomerWithALeaversNameTheirOwnAccount(t *testing.T) {
 	id := s.Directory.ID("ann")
 
 	offer := s.NewBrowser().EnterPassword("ann@mail.example").RequireText("For ann ")
-	if form, _ := offer.FindForm("/passkey", nil); !strings.Contains(form.PasskeyOptions, `"name":"ann"`) || strings.Contains(form.PasskeyOptions, id) {
+	form, _ := offer.FindForm("/passkey", nil)
+	if !strings.Contains(form.PasskeyOptions, `"name":"ann"`) || strings.Contains(form.PasskeyOptions, id) {
 		t.Errorf("the passkey is made with %s", form.PasskeyOptions)
 	}
 	qrCode := offer.Submit("/invitation", nil).RequireText("For ann ")
@@ -196,7 +209,9 @@ func TestConnectorsWithoutTheTableRefuseAnAccountThatWasRenamed(t *testing.T) {
 	lemonLDAP := s.StartLemonLDAP("")
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	for _, renamed := range []bool{false, true} {
-		_, err := s.Frontend.PutAccount(t.Context(), "ann", wire.NewAccount{Person: &wire.Person{ID: s.Directory.ID("ann"), Login: "ann", Renamed: renamed}})
+		_, err := s.Frontend.PutAccount(t.Context(), "ann", wire.NewAccount{
+			Person: &wire.Person{ID: s.Directory.ID("ann"), Login: "ann", Renamed: renamed},
+		})
 		rig.Check(t, err)
 		for way, opened := range map[string]bool{
 			"PAM":           s.AskPAM("", "ann", app.NextCode()) == "accepted",

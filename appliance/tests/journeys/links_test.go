@@ -53,7 +53,8 @@ func TestWrongLinksTellNothingAboutAName(t *testing.T) {
 		form, _ := stranger.Get("/invitation").FindForm("/invitation", nil)
 		for _, path := range []string{"/invitation", "/veto"} {
 			// Both forms have the same key.
-			answers[name] += stranger.Post(path, form.FillIn(site.Fields{"link": s.MakeLink(path, name, site.NewToken())})).String()
+			answers[name] += stranger.Post(path,
+				form.FillIn(site.Fields{"link": s.MakeLink(path, name, site.NewToken())})).String()
 		}
 		if answers[name] != answers["nobody"] {
 			t.Errorf("%s gets %s, and a name without an account %s", name, answers[name], answers["nobody"])
@@ -73,7 +74,8 @@ func TestKnownBrowsersOfANameShareALimit(t *testing.T) {
 	for _, b := range known {
 		page := b.Get("/")
 		for range 10 {
-			if page.Submit("/", site.Fields{"user": "ann", "password": "not " + rig.Password}).Status != http.StatusTooManyRequests {
+			refusal := page.Submit("/", site.Fields{"user": "ann", "password": "not " + rig.Password})
+			if refusal.Status != http.StatusTooManyRequests {
 				reachedDirectory++
 			}
 		}
@@ -91,5 +93,6 @@ func TestTextedVetoWorksWhileTheDirectoryIsDown(t *testing.T) {
 	s.ResetAccount("ann")
 	token := s.Notices.Await(func(n wire.Notice) bool { return n.Type == wire.NoticeResetStarted }).Data.LinkToken
 	s.Directory.Stop()
-	s.NewBrowser().Get("/veto").Submit("/veto/text", site.Fields{"user": "ann", "token": token.Reveal()}).RequireText("It is stopped")
+	s.NewBrowser().Get("/veto").Submit("/veto/text", site.Fields{"user": "ann", "token": token.Reveal()}).
+		RequireText("It is stopped")
 }

@@ -80,7 +80,8 @@ func TestNobodyIsAskedForACodeWhereOnlyPasskeysCount(t *testing.T) {
 
 	// An account's messages come in order, so any code would be there before this one.
 	s.Texts.Await(func(m wire.Message) bool { return m.Data.About == wire.NoticeKeysOnlyOn })
-	if codes := slices.DeleteFunc(s.Texts.List(), func(m wire.Message) bool { return m.Type != wire.NoticeCodeSend }); len(codes) != 1 {
+	codes := slices.DeleteFunc(s.Texts.List(), func(m wire.Message) bool { return m.Type != wire.NoticeCodeSend })
+	if len(codes) != 1 {
 		t.Errorf("%d codes were sent; want only the one that confirmed the phone", len(codes))
 	}
 }
@@ -100,7 +101,8 @@ func TestPromptOffersOnlyWhatTheClientTakes(t *testing.T) {
 	}
 	code := s.ReceiveCode(site.AnnsNumber, func() { prompt = prompt.Submit("/step/send", site.Fields{"channel": "text"}) })
 	prompt.RequireText("Type the code from the text message")
-	if token := s.RedeemCode(prompt.EnterCode(code).ReadRedirect().Get("code")); token == nil || !slices.Equal(token.AMR, []string{"sms"}) {
+	token := s.RedeemCode(prompt.EnterCode(code).ReadRedirect().Get("code"))
+	if token == nil || !slices.Equal(token.AMR, []string{"sms"}) {
 		t.Errorf("a texted code gets the token %+v", token)
 	}
 }
@@ -152,7 +154,8 @@ func TestSignInForAChangeOpensNoConnector(t *testing.T) {
 	s.ChangePolicy(func(p *wire.Policy) { p.PasskeyRequired = true })
 	change, err := s.Frontend.BeginSignIn(t.Context(), "ann", wire.NewSignIn{Purpose: wire.PurposeChange})
 	rig.Check(t, err)
-	if reply := s.AskPrivacyIDEA(site.PluginRequest{Name: "ann", Code: app.NextCode(), Transaction: change.ID}); reply.IsAccept() {
+	reply := s.AskPrivacyIDEA(site.PluginRequest{Name: "ann", Code: app.NextCode(), Transaction: change.ID})
+	if reply.IsAccept() {
 		t.Errorf("the plugin answers %v", reply)
 	}
 }

@@ -18,7 +18,8 @@ func TestRadclientGetsInWithThePasswordAndEachCodeOfAPassOnce(t *testing.T) {
 	codes := s.IssuePass("ann")
 	signIn := func(code string) string {
 		challenge := s.RunRadclient(fmt.Sprintf("User-Password = %q", rig.Password))
-		return s.RunRadclient(fmt.Sprintf("User-Password = %q, %s", code, regexp.MustCompile(`State = 0x[0-9a-f]+`).FindString(challenge)))
+		return s.RunRadclient(fmt.Sprintf("User-Password = %q, %s", code,
+			regexp.MustCompile(`State = 0x[0-9a-f]+`).FindString(challenge)))
 	}
 	inOneField := func(text string) string {
 		return s.RunRadclient(fmt.Sprintf("Packet-Src-IP-Address = %s, User-Password = %q", site.WiFiGateway, text))

@@ -80,7 +80,9 @@ func TestPasswordChangeTakesNoFactorOfASimilarAccount(t *testing.T) {
 	other, _ := s.EnrolApp(s.Invite("ANN"))
 
 	hint := site.Fields{"login_hint": "ANN", "code_challenge": site.CodeVerifier, "code_challenge_method": "S256"}
-	pushed := s.CallBackChannel(site.BackChannelCall{Path: oidc.PushPath, Client: client, Form: site.NewAuthorisation(client, hint)})
+	pushed := s.CallBackChannel(site.BackChannelCall{
+		Path: oidc.PushPath, Client: client, Form: site.NewAuthorisation(client, hint),
+	})
 	query := url.Values{"client_id": {client}, "request_uri": {pushed.ReadText("request_uri")}}
 	b := s.NewBrowser().Get("/").Browser
 	b.Get(oidc.AuthorizePath+"?"+query.Encode()).Submit("/step/account", nil).EnterCode(other.NextCode())

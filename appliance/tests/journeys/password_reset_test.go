@@ -24,7 +24,8 @@ func TestDeviceSetsANewPasswordInTheDirectory(t *testing.T) {
 	t.Parallel()
 	s := site.StartWithResets(t, "ann")
 	phone := s.InviteOwnApp("ann", true)
-	appPassword := s.SignInWithCode("ann", phone.Offline.NextCode()).ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"}).ReadAppPassword()
+	appPassword := s.SignInWithCode("ann", phone.Offline.NextCode()).
+		ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"}).ReadAppPassword()
 	s.NewBrowser().Get("/").RequireText("Forgot your password?").Browser.Get("/forgot").RequireText("on your trusted device")
 	s.Clock.Advance(6 * site.Day)
 	s.RequireProblem(phone.AskForPasswordReset(), "reset-waits")
@@ -32,7 +33,8 @@ func TestDeviceSetsANewPasswordInTheDirectory(t *testing.T) {
 
 	generation := s.ReadAccount("ann").Credentials[0].Generation
 	pass := s.RequireProblem(phone.AskForPasswordReset(), "").Pass
-	if refused := s.RequireProblem(phone.SetPassword(pass, "short"), "explained"); !strings.Contains(refused.Values["text"], "too short") {
+	refused := s.RequireProblem(phone.SetPassword(pass, "short"), "explained")
+	if !strings.Contains(refused.Values["text"], "too short") {
 		t.Errorf("a short password gets %v", refused)
 	}
 	if !takesPassword(s, "ann", rig.Password) || !s.JoinWiFi("ann", appPassword).IsAccept() {
@@ -56,7 +58,9 @@ func TestDeviceSetsNoGuardedPasswordInTheDirectory(t *testing.T) {
 	t.Parallel()
 	people := []string{"unlocked", "otto", "hal", "admin", "ann", "bob", "cara", "dan", "eve", "olaf"}
 	s := site.StartWithResets(t, people...)
-	_, err := s.Frontend.PutAccount(t.Context(), "olaf", wire.NewAccount{Person: &wire.Person{ID: s.Directory.ID("olaf"), Login: "Omar"}})
+	_, err := s.Frontend.PutAccount(t.Context(), "olaf", wire.NewAccount{
+		Person: &wire.Person{ID: s.Directory.ID("olaf"), Login: "Omar"},
+	})
 	rig.Check(t, err)
 	phones := map[string]site.OwnApp{}
 	for _, name := range people {
@@ -102,7 +106,8 @@ func TestLeaversDeviceSetsNoNewcomersPassword(t *testing.T) {
 	leaver := s.InviteOwnApp("ann", true)
 	s.Clock.Advance(8 * site.Day)
 	s.RequireProblem(leaver.AskForPasswordReset(), "")
-	s.Directory.Set("ann", "createTimestamp", time.Now().Add(time.Hour).UTC().Format("20060102150405Z")) // as a newcomer's entry has
+	// A newcomer's entry has such a time.
+	s.Directory.Set("ann", "createTimestamp", time.Now().Add(time.Hour).UTC().Format("20060102150405Z"))
 	s.RequireProblem(leaver.AskForPasswordReset(), "reset-refused")
 }
 
@@ -116,7 +121,8 @@ func TestPasswordResetRefusesSettingsThatWeakenItsGuards(t *testing.T) {
 		"receipts_for_tenant": `receipts_for_tenant = "acme"` + "\n" + string(settings),
 		"refused_groups":      strings.Replace(string(settings), "refused_groups", "# refused_groups", 1),
 	} {
-		if err := connect.Portal.Check(rig.Write(t, path, changed), hclog.NewNullLogger()); err == nil || !strings.Contains(err.Error(), want) {
+		err := connect.Portal.Check(rig.Write(t, path, changed), hclog.NewNullLogger())
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want an error about %s, got %v", want, err)
 		}
 	}

@@ -30,7 +30,8 @@ func TestStolenEnrollerKeyGainsNothingByDirectoryIDs(t *testing.T) {
 		if person.ID != "" {
 			expectProblem("planting "+account, put(account, person), "")
 		}
-		added := s.RequireDone(thief.AddCredential(t.Context(), account, wire.NewCredential{Authenticator: &wire.Authenticator{}}))
+		added := s.RequireDone(thief.AddCredential(t.Context(), account,
+			wire.NewCredential{Authenticator: &wire.Authenticator{}}))
 		uri, err := otp.ParseURI(added.Issued.URI.Reveal())
 		rig.Check(t, err)
 		planted := &site.App{Clock: s.Clock, Seed: uri.Secret.Reveal()}

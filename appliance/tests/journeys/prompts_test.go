@@ -75,7 +75,8 @@ func TestConnectorsRingTheDeviceAndLeaveTextMessagesOn(t *testing.T) {
 		asked := begin(s)
 		request := s.FindNewestSignIn("ann", time.Time{})
 		notice := awaitBegunNotice(s, request)
-		if !slices.Equal(notice.Devices, []string{phone.ID}) || !strings.HasPrefix(notice.Service, service) || request.Service != notice.Service {
+		if !slices.Equal(notice.Devices, []string{phone.ID}) ||
+			!strings.HasPrefix(notice.Service, service) || request.Service != notice.Service {
 			t.Errorf("%s: the notice is %+v, and the account lists the service %q", service, notice, request.Service)
 		}
 		if !strings.Contains(asked.text, "Choose Allow") || !asked.isAccepted(phone.Allow(request)) {
@@ -92,7 +93,8 @@ func TestConnectorsRingTheDeviceAndLeaveTextMessagesOn(t *testing.T) {
 		var appIsForgotten codePrompt
 		code = s.ReceiveCode(site.AnnsNumber, func() { appIsForgotten = begin(s) })
 		if strings.Contains(appIsForgotten.text, "Allow") || !appIsForgotten.isAccepted(code) {
-			t.Errorf("%s: without a push the prompt is %q, or the code of the text message is refused", service, appIsForgotten.text)
+			t.Errorf("%s: without a push the prompt is %q, or the code of the text message is refused",
+				service, appIsForgotten.text)
 		}
 	}
 }
@@ -130,7 +132,9 @@ func TestFiftyIgnoredSignInsRingFiveTimesAndTheOwnerGetsIn(t *testing.T) {
 	challenge := s.BeginVPN("ann")
 	request := s.FindNewestSignIn("ann", began)
 	awaitBegunNotice(s, request) // the notices of an account come in order
-	begun := site.Filter(s.Notices.List(), func(n wire.Notice) bool { return n.Type == wire.NoticeSignInBegun && !n.Timestamp.Before(began) })
+	begun := site.Filter(s.Notices.List(), func(n wire.Notice) bool {
+		return n.Type == wire.NoticeSignInBegun && !n.Timestamp.Before(began)
+	})
 	rings := site.Filter(begun, func(n wire.Notice) bool { return len(n.Data.Devices) > 0 })
 	if t.Logf("%d sign-ins ring %d times", len(begun), len(rings)); len(begun) != 51 || len(rings) != 5 {
 		t.Error("want 51 sign-ins and 5 rings")

@@ -38,7 +38,8 @@ func TestProtectionTurnsOnAndItsLinkWorksForTwoWeeks(t *testing.T) {
 	requireProtection(s, "ann", wire.ProtectionOff)
 	s.NewBrowser().EnterPassword("ann").RequireName("step")
 
-	second := s.SignInWithCode("ann", authenticator.NextCode()).ChangeAccount(site.Fields{"do": "protection-on"}).ReadElement("code", "undo-link")
+	second := s.SignInWithCode("ann", authenticator.NextCode()).
+		ChangeAccount(site.Fields{"do": "protection-on"}).ReadElement("code", "undo-link")
 	s.NewBrowser().OpenLink(link).RequireText("This link no longer works")
 	s.Clock.Advance(15 * site.Day)
 	s.NewBrowser().OpenLink(second).RequireText("This link no longer works")
@@ -73,7 +74,8 @@ func TestBornProtectedAccountEndsItsEnrolmentWithAPhone(t *testing.T) {
 
 	_, err := s.Frontend.PutAccount(t.Context(), "tim", wire.NewAccount{Class: new("child")})
 	rig.Check(t, err)
-	s.SignInWithCode("tim", s.InviteOwnApp("tim", false).Offline.NextCode()).Get("/").RequireText("doesn’t allow it for this kind of account")
+	s.SignInWithCode("tim", s.InviteOwnApp("tim", false).Offline.NextCode()).
+		Get("/").RequireText("doesn’t allow it for this kind of account")
 }
 
 func TestDirectoryLeaverChangesNoProtectionOrRecovery(t *testing.T) {
@@ -85,7 +87,9 @@ func TestDirectoryLeaverChangesNoProtectionOrRecovery(t *testing.T) {
 	recovery := s.NewBrowser().StartRecovery("ann", rig.Password)
 	s.Clock.Advance(time.Minute)
 	var sent *site.Page
-	code := s.ReceiveCode(site.AnnsNumber, func() { sent = recovery.Submit("/recovery/send", site.Fields{"channel": wire.ChannelText}) })
+	code := s.ReceiveCode(site.AnnsNumber, func() {
+		sent = recovery.Submit("/recovery/send", site.Fields{"channel": wire.ChannelText})
+	})
 	s.Directory.Disable("ann")
 	s.NewBrowser().OpenLink(link).RequireText("This link no longer works")
 	requireProtection(s, "ann", wire.ProtectionTwoFactor)
@@ -98,5 +102,6 @@ func TestDirectoryLeaverChangesNoProtectionOrRecovery(t *testing.T) {
 	qrCode := s.NewBrowser().OpenLink(s.Invite("bob"))
 	asked := qrCode.EnterFirstCode(qrCode.ScanSeed()).Submit("/first-phone", nil)
 	s.Directory.Disable("bob")
-	asked.Submit("/first-phone", site.Fields{"number": "+41445550199", "channel": wire.ChannelText}).RequireText("You can’t sign in any more")
+	asked.Submit("/first-phone", site.Fields{"number": "+41445550199", "channel": wire.ChannelText}).
+		RequireText("You can’t sign in any more")
 }

@@ -156,7 +156,8 @@ func TestThreePortalsRingOnceForEachSignInAtEveryDoor(t *testing.T) {
 	for _, door := range doors {
 		door.begin()
 		shown := s.receivePush(phone)
-		if shown.WebPush != 8030 || shown.Notification.Navigate != s.PortalURL+"/key/" || !strings.Contains(shown.Notification.Body, door.says) {
+		if shown.WebPush != 8030 || shown.Notification.Navigate != s.PortalURL+"/key/" ||
+			!strings.Contains(shown.Notification.Body, door.says) {
 			t.Errorf("the push is %+v, and should say %q", shown, door.says)
 		}
 	}

@@ -22,7 +22,9 @@ func TestRecoveryWaitsAndEndsOnANewDevice(t *testing.T) {
 	_, early := s.FinishRecovery(link, rig.Password)
 	s.RequireProblem(early, "recovery-waits")
 	var sent *site.Page
-	code := s.ReceiveCode(site.AnnsNumber, func() { sent = waiting.Submit("/recovery/send", site.Fields{"channel": wire.ChannelText}) })
+	code := s.ReceiveCode(site.AnnsNumber, func() {
+		sent = waiting.Submit("/recovery/send", site.Fields{"channel": wire.ChannelText})
+	})
 	sent.Submit("/recovery/code", site.Fields{"code": code}).RequireText("the wait is shorter")
 	s.RequireProblem(old.DecideRecovery(wire.Confirm), "")
 
@@ -31,7 +33,8 @@ func TestRecoveryWaitsAndEndsOnANewDevice(t *testing.T) {
 	laptop.Get("/recovery").RequireText("Your recovery is waiting")
 	s.Clock.Advance(2 * site.Day)
 	s.NewBrowser().OpenLink(link).RequireText("Your recovery is ready")
-	if stranger := s.NewBrowser().StartRecovery("ann", rig.Password).RequireText("under way"); stranger.ReadElement("code", "recovery-link") != "" {
+	stranger := s.NewBrowser().StartRecovery("ann", rig.Password).RequireText("under way")
+	if stranger.ReadElement("code", "recovery-link") != "" {
 		t.Errorf("a second person with the password gets %v", stranger)
 	} else {
 		form, _ := stranger.FindForm("/recovery/withdraw", nil)
@@ -93,7 +96,8 @@ func TestRecoveryNeedsThePolicyAndThePasswordAndHidesNames(t *testing.T) {
 
 	shownBefore := s.NewBrowser().Get("/recovery")
 	s.ChangePolicy(func(p *wire.Policy) { p.AllowRecovery = false })
-	shownBefore.Submit("/recovery/start", site.Fields{"user": "ann", "password": rig.Password}).RequireText("can’t recover your account here")
+	shownBefore.Submit("/recovery/start", site.Fields{"user": "ann", "password": rig.Password}).
+		RequireText("can’t recover your account here")
 	if help := s.NewBrowser().Get("/lost").RequireText("Ask for a reset"); help.Shows("Recover your account") {
 		t.Errorf("a recovery is offered on %v", help)
 	}

@@ -32,7 +32,9 @@ func TestReportShowsStaffTheNumbersAndNamesAsText(t *testing.T) {
 		}
 	}
 	people := await("/report.csv?table=people").HTML
-	for _, want := range []string{"\n*)(,,,false,", "\n<b>,,,false,,true,true,false\n", "\n'=SUM(1),", "\ntess,,phone,true,", "\nbob,,passkey"} {
+	for _, want := range []string{
+		"\n*)(,,,false,", "\n<b>,,,false,,true,true,false\n", "\n'=SUM(1),", "\ntess,,phone,true,", "\nbob,,passkey",
+	} {
 		if !strings.Contains(people, want) {
 			t.Errorf("%q is not in the CSV:\n%s", want, people)
 		}

@@ -86,7 +86,8 @@ func BenchmarkRules(b *testing.B) {
 	for door, signIn := range map[string]func(name string) bool{
 		"vpn": func(name string) bool { return s.BeginVPN(name).EnterCode(apps[name].NextCode()).IsAccept() },
 		"sso": func(name string) bool {
-			return s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword(name).EnterCode(apps[name].NextCode()).GivesToken(site.ChatClient)
+			return s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword(name).
+				EnterCode(apps[name].NextCode()).GivesToken(site.ChatClient)
 		},
 	} {
 		b.Run(door, func(b *testing.B) {

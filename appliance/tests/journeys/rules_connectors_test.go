@@ -160,7 +160,8 @@ func TestRulesOfMyAccountHoldForChangesInsideASignIn(t *testing.T) {
 	s.InviteWithID("cara")
 	s.WaiveAll(site.ChatClient)
 	enrolNow := site.Fields{"do": "enrol"}
-	if p := signIn(outside, "cara"); p.HasForm("/waiver", enrolNow) || !p.Submit("/waiver", site.EnrolLater).GivesToken(site.ChatClient) {
+	if p := signIn(outside, "cara"); p.HasForm("/waiver", enrolNow) ||
+		!p.Submit("/waiver", site.EnrolLater).GivesToken(site.ChatClient) {
 		t.Errorf("a waived person outside must get in, and no offer to enrol: %v", p)
 	}
 	offer := signIn(inside, "cara")

@@ -40,8 +40,10 @@ func TestRulesHoldForWhatWasOpenedBeforeThem(t *testing.T) {
 		withCode, prompt, challenge := b.Authorise(site.TicketsClient), b.OpenPrompt("ann"), s.BeginVPN("ann")
 		s.SetRules(rule)
 		for what, opens := range map[string]bool{
-			"My account": b.IsSignedIn(), "a code": withCode.GivesToken(site.TicketsClient), "userinfo": s.AskUserinfo(token.Access).Status == http.StatusOK,
-			"a prompt": prompt.EnterCode(app.NextCode()).GivesToken(site.OIDCClientID), "a challenge": challenge.EnterCode(app.NextCode()).IsAccept(),
+			"My account": b.IsSignedIn(), "a code": withCode.GivesToken(site.TicketsClient),
+			"userinfo":    s.AskUserinfo(token.Access).Status == http.StatusOK,
+			"a prompt":    prompt.EnterCode(app.NextCode()).GivesToken(site.OIDCClientID),
+			"a challenge": challenge.EnterCode(app.NextCode()).IsAccept(),
 		} {
 			if opens {
 				t.Errorf("%s works despite the rule %s", what, rule.Name)
@@ -92,7 +94,8 @@ func TestRefusalByARuleIsExplainedToThePersonAndTheDesk(t *testing.T) {
 	s.SetRules(wire.Rule{Name: "office-only", ExceptNetworks: []string{"192.0.2.0/24"}, Deny: true})
 
 	s.NewBrowser().EnterPassword("ann").RequireText("office-only")
-	if back := s.NewBrowser().OpenPrompt("ann").RequireText("office-only").Submit("/step/back", nil).ReadRedirect(); back.Get("error") != "access_denied" {
+	back := s.NewBrowser().OpenPrompt("ann").RequireText("office-only").Submit("/step/back", nil).ReadRedirect()
+	if back.Get("error") != "access_denied" {
 		t.Errorf("the client gets %v", back)
 	}
 	if reply := s.BeginVPN("ann"); reply.Message != `The rule "office-only" doesn't allow this sign-in. Ask your help desk.` {
@@ -110,8 +113,10 @@ func TestRefusalByARuleIsExplainedToThePersonAndTheDesk(t *testing.T) {
 	staff.Get("/person?account=ann").RequireText("by the access rule office-only").RequireText("What the access rules say")
 	e, err := s.OpenExplainer(connect.RADIUS).Explain(t.Context(), connect.Question{Name: "ann", Application: "vpn"})
 	rig.Check(t, err)
-	staff.Get("/access?account=ann&application=vpn").RequireText(e.Why).RequireText("the rule office-only denies it: the address is unknown")
-	if p := staff.Get("/access?account=ann&application=<b>&address=192.0.2.7").RequireText("The rules let them into"); strings.Contains(p.HTML, "<b>") {
+	staff.Get("/access?account=ann&application=vpn").RequireText(e.Why).
+		RequireText("the rule office-only denies it: the address is unknown")
+	p := staff.Get("/access?account=ann&application=<b>&address=192.0.2.7").RequireText("The rules let them into")
+	if strings.Contains(p.HTML, "<b>") {
 		t.Error("an application's name becomes markup")
 	}
 }
@@ -121,7 +126,8 @@ func TestRulesRefuseOnlyTheClientsThatTheyBind(t *testing.T) {
 	s := site.StartWithRules(t, site.Config{})
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	s.SetRules(wire.Rule{Name: "closed", Deny: true})
-	old, code := s.Node.NewClient("tenant/"+site.Tenant+"/verifier/radius"), wire.Verification{Code: wire.NewSecret(app.NextCode())}
+	old := s.Node.NewClient("tenant/" + site.Tenant + "/verifier/radius")
+	code := wire.Verification{Code: wire.NewSecret(app.NextCode())}
 	_, errVerify := old.Verify(t.Context(), "ann", code)
 	_, errBegin := old.BeginSignIn(t.Context(), "ann", wire.NewSignIn{})
 	_, errVersion := old.Verify(client.WithRules(t.Context(), wire.NoRules), "ann", code)
@@ -148,7 +154,8 @@ func TestCheckFindsAProxyThatPassesForgedAddresses(t *testing.T) {
 	rig.Certificate(t, s.ConnectorDirs["portal"])
 	for _, c := range []struct{ old, new, says string }{
 		{`["127.0.0.1"]`, "[]", "proxies: is needed"},
-		{`["127.0.0.1"]`, "[]\ntls_cert_file = 'tls.pem'\ntls_key_file = 'tls.key'", "reaches the portal unchanged"}, // the one that runs
+		// the one that runs
+		{`["127.0.0.1"]`, "[]\ntls_cert_file = 'tls.pem'\ntls_key_file = 'tls.key'", "reaches the portal unchanged"},
 		{"", "", "reaches the portal unchanged"},
 		{"proxies =", "# proxies =", "proxies: is needed"},
 		{s.PortalURL, appending.URL, "<nil>"},
@@ -162,9 +169,14 @@ func TestCheckFindsAProxyThatPassesForgedAddresses(t *testing.T) {
 
 func TestRulesThatMissTheirAimAreExplained(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{PortalTables: func(*rig.Directory) string { return site.RuledClientTable("hr", "name = 'Payroll'") }})
+	s := site.StartWithRules(t, site.Config{PortalTables: func(*rig.Directory) string {
+		return site.RuledClientTable("hr", "name = 'Payroll'")
+	}})
 	s.EnrolApp(s.InviteWithID("ann"))
-	s.SetRules(wire.Rule{Name: "keys", Applications: []string{"Chat", "payroll", "vpn", wire.MyAccount}, Methods: []string{wire.MethodPasskey}})
+	s.SetRules(wire.Rule{
+		Name: "keys", Applications: []string{"Chat", "payroll", "vpn", wire.MyAccount},
+		Methods: []string{wire.MethodPasskey},
+	})
 	if warnings, _ := s.CheckConnector(connect.Portal); strings.Count(warnings, "write the id exactly") != 2 {
 		t.Errorf("the check warns:\n%s", warnings)
 	}

@@ -24,7 +24,8 @@ func TestSessionsAreListedAndEnded(t *testing.T) {
 
 	list := home.Get("/").RequireText("Applications").RequireText("this browser")
 	list.Submit("/end-session", site.Fields{"session": u.Tokens.Claims["sid"].(string)}).RequireText("The session has ended")
-	if u.HasSSOSession(site.ChatClient) || s.AskUserinfo(u.Tokens.Access).Status != http.StatusUnauthorized || !office.IsSignedIn() {
+	if u.HasSSOSession(site.ChatClient) ||
+		s.AskUserinfo(u.Tokens.Access).Status != http.StatusUnauthorized || !office.IsSignedIn() {
 		t.Error("only the session of the applications must end, with its access token")
 	}
 
@@ -49,7 +50,9 @@ func TestSessionsAreListedAndEnded(t *testing.T) {
 	u.SignInAgain(u.Authorise(site.ChatClient))
 	s.Clock.Advance(site.SSOSessionLife + site.Day + time.Minute)
 	rig.Eventually(t, func(context.Context) error {
-		stored, err := node.View(s.Node.Node.Node, func(m machine.State) (account.Sessions, error) { return m.Sessions(site.Tenant, "carl") })
+		stored, err := node.View(s.Node.Node.Node, func(m machine.State) (account.Sessions, error) {
+			return m.Sessions(site.Tenant, "carl")
+		})
 		if len(stored.List) > 0 {
 			return fmt.Errorf("the leader hasn't erased %+v", stored)
 		}

@@ -22,7 +22,9 @@ token_minutes = 480
 
 func TestPublicClientNeedsPKCEAndAClick(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{EnrolWithPassword: true, PortalTables: func(*rig.Directory) string { return publicClientTable }})
+	s := site.Start(t, site.Config{EnrolWithPassword: true, PortalTables: func(*rig.Directory) string {
+		return publicClientTable
+	}})
 	app, _ := s.EnrolApp(s.Invite("ann"))
 	challenge := sha256.Sum256([]byte(site.CodeVerifier))
 	request := site.Fields{
@@ -48,7 +50,8 @@ func TestPublicClientNeedsPKCEAndAClick(t *testing.T) {
 	}
 
 	request["redirect_uri"] = "com.example.app:/callback"
-	question := b.Authorise("kubectl", request, site.Fields{"login_hint": "bob"}).RequireName("confirmation").RequireText("kubectl")
+	question := b.Authorise("kubectl", request, site.Fields{"login_hint": "bob"}).
+		RequireName("confirmation").RequireText("kubectl")
 	s.VerifyTokens(redeem(question.Submit("/oidc/confirm", nil), site.CodeVerifier))
 	for want, refusal := range map[string]*site.Page{
 		"invalid_request":      b.Authorise("kubectl", request, site.Fields{"code_challenge": "", "code_challenge_method": ""}),

@@ -20,7 +20,8 @@ func TestDirectoryAndOrdinaryClients(t *testing.T) {
 	s := site.Start(t, site.Config{Company: true, PortalTables: site.OrdinaryClientTables})
 	s.Directory.AddGroup("Admins")
 	for _, check := range []func(*site.Site){
-		checkSSOClaims, checkSSOEnds, checkSSOServesOnlyOrdinaryClients, checkSSOMethods, checkSSOGroups, checkSSOHints, checkSSOLogout,
+		checkSSOClaims, checkSSOEnds, checkSSOServesOnlyOrdinaryClients,
+		checkSSOMethods, checkSSOGroups, checkSSOHints, checkSSOLogout,
 		checkSSOBadRequests,
 	} {
 		check(s)
@@ -34,10 +35,13 @@ func checkSSOClaims(s *site.Site) {
 	s.Directory.Set("carl", "displayName", "Carl <Zoë>")
 	got := u.Authorise(site.TicketsClient, site.AllScopes).RequireTokens(site.TicketsClient)
 	want := map[string]any{
-		"sub": s.Directory.ID("carl"), "name": "Carl <Zoë>", "preferred_username": "carl", "email": "carl@mail.example", "email_verified": true,
+		"sub": s.Directory.ID("carl"), "name": "Carl <Zoë>", "preferred_username": "carl",
+		"email": "carl@mail.example", "email_verified": true,
 		"strongroom_entry": u.Tokens.Claims["strongroom_entry"],
 	}
-	for where, claims := range map[string]map[string]any{"the ID token": got.Claims, "userinfo": s.AskUserinfo(got.Access).Values} {
+	for where, claims := range map[string]map[string]any{
+		"the ID token": got.Claims, "userinfo": s.AskUserinfo(got.Access).Values,
+	} {
 		for name, value := range want {
 			if claims[name] != value || value == nil {
 				s.T.Errorf("%s has %s %v, want %v", where, name, claims[name], value)
@@ -70,7 +74,9 @@ func checkSSOEnds(s *site.Site) {
 	}{
 		{"suspended", func(login string) { s.SuspendAccount(login); s.ResumeAccount(login) }, false},
 		{"reset", func(login string) { s.ResetAccount(login) }, false},
-		{"stolen", func(login string) { s.SuspendCredential(login, s.FindNewestCredential(login, wire.KindAuthenticator)) }, false},
+		{"stolen", func(login string) {
+			s.SuspendCredential(login, s.FindNewestCredential(login, wire.KindAuthenticator))
+		}, false},
 		{"disabled", s.Directory.Disable, false},
 		{"replaced", func(login string) { s.Directory.Delete(login); s.Directory.Add(login) }, false},
 		{"changed", func(login string) {
@@ -123,7 +129,8 @@ func checkSSOMethods(s *site.Site) {
 		s.T.Error("a code counts for a client that needs a passkey")
 	}
 	got := u.Authorise(site.PayrollClient, site.AllScopes).RequireName("step").UsePasskey(key).RequireTokens(site.PayrollClient)
-	if got.Claims["strongroom_method"] != "passkey" || got.Claims["sid"] != u.Tokens.Claims["sid"] || !u.HasSSOSession(site.PayrollClient) {
+	if got.Claims["strongroom_method"] != "passkey" ||
+		got.Claims["sid"] != u.Tokens.Claims["sid"] || !u.HasSSOSession(site.PayrollClient) {
 		s.T.Errorf("after the passkey, the claims are %v", got.Claims)
 	}
 
@@ -143,16 +150,20 @@ func checkSSOMethods(s *site.Site) {
 
 func checkSSOGroups(s *site.Site) {
 	u := s.HireSSOUser("finn")
-	for _, refusal := range []*site.Page{u.Authorise(site.ConsoleClient), s.NewBrowser().Authorise(site.ConsoleClient).EnterSSOPassword("finn")} {
+	for _, refusal := range []*site.Page{
+		u.Authorise(site.ConsoleClient), s.NewBrowser().Authorise(site.ConsoleClient).EnterSSOPassword("finn"),
+	} {
 		back := refusal.RequireText("You have no access").Submit("/step/back", nil).ReadRedirect()
-		if back.Get("error") != "access_denied" || back.Get("state") != "a state" || !strings.Contains(back.Get("error_description"), "allowed_groups") {
+		if back.Get("error") != "access_denied" || back.Get("state") != "a state" ||
+			!strings.Contains(back.Get("error_description"), "allowed_groups") {
 			s.T.Errorf("somebody outside the group is sent back with %v", back)
 		}
 	}
 	s.Directory.AddMember("Admins", "finn")
 	got := u.Authorise(site.ConsoleClient).RequireTokens(site.ConsoleClient)
 	key := s.AddInvitedPasskey("finn")
-	if groups := u.Authorise(site.PayrollClient, site.AllScopes).UsePasskey(key).RequireTokens(site.PayrollClient).Claims["groups"]; !cmp.Equal(groups, []any{}) {
+	groups := u.Authorise(site.PayrollClient, site.AllScopes).UsePasskey(key).RequireTokens(site.PayrollClient).Claims["groups"]
+	if !cmp.Equal(groups, []any{}) {
 		s.T.Errorf("a client with groups_under gets the groups %v", groups)
 	}
 	s.Directory.RemoveMember("Admins", "finn")
@@ -164,7 +175,8 @@ func checkSSOGroups(s *site.Site) {
 func checkSSOHints(s *site.Site) {
 	gina, hugo := s.HireSSOUser("gina"), s.HireSSOUser("hugo")
 	gina.Authorise(site.ChatClient, site.Fields{"login_hint": "GINA@mail.example"}).RequireTokens(site.ChatClient)
-	if p := gina.Authorise(site.ChatClient, site.Fields{"login_hint": `hugo"><b>`}); p.Name() != "sso-password" || strings.Contains(p.HTML, `"><b>`) {
+	p := gina.Authorise(site.ChatClient, site.Fields{"login_hint": `hugo"><b>`})
+	if p.Name() != "sso-password" || strings.Contains(p.HTML, `"><b>`) {
 		s.T.Errorf("another person's login_hint gets %v", p)
 	}
 	back := gina.Authorise(site.ChatClient, site.Fields{"id_token_hint": hugo.Tokens.ID}).EnterSSOPassword("gina").ReadRedirect()
@@ -172,7 +184,8 @@ func checkSSOHints(s *site.Site) {
 		s.T.Errorf("another person's id_token_hint gets %v", back)
 	}
 	former := gina.Clone()
-	got := hugo.SignInAgain(gina.Authorise(site.ChatClient, site.Fields{"prompt": "select_account"})).RequireTokens(site.ChatClient)
+	got := hugo.SignInAgain(gina.Authorise(site.ChatClient, site.Fields{"prompt": "select_account"})).
+		RequireTokens(site.ChatClient)
 	if got.Claims["sub"] != hugo.Tokens.Claims["sub"] || former.HasSSOSession(site.ChatClient) {
 		s.T.Errorf("the second person in a browser gets %v, or the first one's session goes on", got.Claims)
 	}
@@ -183,13 +196,17 @@ func checkSSOLogout(s *site.Site) {
 	copied := u.Clone()
 	request := url.Values{"id_token_hint": {u.Tokens.ID}, "post_logout_redirect_uri": {site.LogoutURI}, "state": {"a&b"}}
 	for name, value := range map[string]string{
-		"post_logout_redirect_uri": "https://elsewhere.example/", "client_id": site.TicketsClient, "id_token_hint": u.Tokens.ID + "A",
+		"post_logout_redirect_uri": "https://elsewhere.example/",
+		"client_id":                site.TicketsClient,
+		"id_token_hint":            u.Tokens.ID + "A",
 	} {
 		wrong, _ := url.ParseQuery(request.Encode())
 		wrong.Set(name, value)
 		u.Get("/oidc/logout?" + wrong.Encode()).RequireName("logout").RequireText("We can’t take you back")
 	}
-	asked := u.Get("/oidc/logout?" + url.Values{"client_id": {site.ChatClient}, "post_logout_redirect_uri": {site.LogoutURI}}.Encode()).RequireName("logout")
+	asked := u.Get("/oidc/logout?" + url.Values{
+		"client_id": {site.ChatClient}, "post_logout_redirect_uri": {site.LogoutURI},
+	}.Encode()).RequireName("logout")
 	if u.Send(http.MethodHead, "/oidc/logout?"+request.Encode(), nil); !u.HasSSOSession(site.ChatClient) {
 		s.T.Error("a logout that is wrong or not confirmed ends the session")
 	}
@@ -241,20 +258,26 @@ func checkSSOBadRequests(s *site.Site) {
 	withVerifier := site.NewTokenRequest(code)
 	withVerifier.Set("code_verifier", site.CodeVerifier)
 	for what, answer := range map[string]site.JSONAnswer{
-		"another client's code":          s.RequestTokens(site.TicketsClient, code),
-		"a verifier without a challenge": s.CallBackChannel(site.BackChannelCall{Path: "/oidc/token", Client: site.ChatClient, Form: withVerifier}),
+		"another client's code": s.RequestTokens(site.TicketsClient, code),
+		"a verifier without a challenge": s.CallBackChannel(site.BackChannelCall{
+			Path: "/oidc/token", Client: site.ChatClient, Form: withVerifier,
+		}),
 	} {
 		if answer.ReadText("error") != "invalid_grant" {
 			s.T.Errorf("%s gets %v", what, answer)
 		}
 	}
-	for token, want := range map[string]string{"": `Bearer realm="OpenID Connect"`, code: `error="invalid_token"`, u.Tokens.ID: `error="invalid_token"`} {
-		if answer := s.AskUserinfo(token); answer.Status != http.StatusUnauthorized || !strings.Contains(answer.Header.Get("WWW-Authenticate"), want) {
+	for token, want := range map[string]string{
+		"": `Bearer realm="OpenID Connect"`, code: `error="invalid_token"`, u.Tokens.ID: `error="invalid_token"`,
+	} {
+		answer := s.AskUserinfo(token)
+		if answer.Status != http.StatusUnauthorized || !strings.Contains(answer.Header.Get("WWW-Authenticate"), want) {
 			s.T.Errorf("userinfo answers %v and %v, want %s", answer, answer.Header, want)
 		}
 	}
 	first := s.NewBrowser().Authorise(site.ChatClient)
-	first.Submit("/oidc/password", site.Fields{"user": "kurt", "password": "wrong"}).RequireName("sso-password").RequireText("don't go together")
+	first.Submit("/oidc/password", site.Fields{"user": "kurt", "password": "wrong"}).
+		RequireName("sso-password").RequireText("don't go together")
 	if back := first.Submit("/oidc/password", site.Fields{"cancel": "yes"}).ReadRedirect(); back.Get("error") != "access_denied" {
 		s.T.Errorf("Cancel leads back with %v", back)
 	}

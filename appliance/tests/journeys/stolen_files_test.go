@@ -70,7 +70,8 @@ func stealPortalFiles(t *testing.T) *fileThief {
 	_, err = connect.MakePortalKey(connect.PortalKeyRequest{Config: module.Config})
 	rig.Check(t, err)
 	s := site.Start(t, site.Config{Company: true, KeyTables: module.Table, PortalTables: func(d *rig.Directory) string {
-		return site.OrdinaryClientTables(d) + fmt.Sprintf(namingClientTables, site.RedirectURI, rig.Write(t, t.TempDir()+"/hints.json", string(hintKeys)))
+		return site.OrdinaryClientTables(d) +
+			fmt.Sprintf(namingClientTables, site.RedirectURI, rig.Write(t, t.TempDir()+"/hints.json", string(hintKeys)))
 	}})
 
 	files := map[string]string{}
@@ -85,7 +86,9 @@ func stealPortalFiles(t *testing.T) *fileThief {
 	}
 	tlsConfig, err := client.Folder(site.FindGroup(regexp.MustCompile(`credentials = "(.*)"`), files["config.toml"])).TLS()
 	rig.Check(t, err)
-	cluster, err := client.New(client.Config{Nodes: []string{s.Node.Address}, TLS: tlsConfig, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
+	cluster, err := client.New(client.Config{
+		Nodes: []string{s.Node.Address}, TLS: tlsConfig, Timeout: rig.Patience, AttemptTimeout: rig.Patience,
+	})
 	rig.Check(t, err)
 	t.Cleanup(cluster.Close)
 	app, _ := s.EnrolApp(s.InviteWithID("bob"))
@@ -160,7 +163,9 @@ func (f *fileThief) openRequest(b *site.Browser, clientID string, changes sealed
 		request.Set("id_token_hint", f.signHint("bob"))
 	}
 	pushed := strings.TrimPrefix(f.callAs(clientID, "/oidc/par", request).ReadText("request_uri"), prefix)
-	return b.Get("/oidc/authorize?" + url.Values{"client_id": {clientID}, "request_uri": {prefix + f.reseal("pushed\x00"+clientID, pushed, changes)}}.Encode())
+	return b.Get("/oidc/authorize?" + url.Values{
+		"client_id": {clientID}, "request_uri": {prefix + f.reseal("pushed\x00"+clientID, pushed, changes)},
+	}.Encode())
 }
 
 // passPages answers whatever the portal asks with what bob has.
@@ -190,7 +195,8 @@ func (f *fileThief) requireNoGain(what string, answer site.JSONAnswer) {
 	if claims["sub"] == nil {
 		return
 	}
-	isBob := (claims["sub"] == "bob" || claims["sub"] == f.Directory.ID("bob")) && cmp.Or(claims["preferred_username"], "bob") == "bob"
+	isBob := (claims["sub"] == "bob" || claims["sub"] == f.Directory.ID("bob")) &&
+		cmp.Or(claims["preferred_username"], "bob") == "bob"
 	if !isBob || cmp.Or(claims["strongroom_method"], "otp") != "otp" || claims["aud"] == site.PayrollClient {
 		f.T.Errorf("%s gets %v", what, claims)
 	}
@@ -210,7 +216,8 @@ func TestPortalsFilesOpenNoOtherAccount(t *testing.T) {
 	if _, err := f.cluster.AddCredential(client.WithStepUp(t.Context(), annsSignIn), "ann", wire.NewCredential{BackupCodes: true}); rig.Problem(err) != "step-up" {
 		t.Errorf("the portal's key uses her sign-in as a step-up: %v", err)
 	}
-	if lured := f.openRequest(anns, site.ChatClient, sealedFields{"RedirectURI": "https://thief.example/", "LoginHint": ""}); lured.ReadRedirect().Has("code") {
+	lured := f.openRequest(anns, site.ChatClient, sealedFields{"RedirectURI": "https://thief.example/", "LoginHint": ""})
+	if lured.ReadRedirect().Has("code") {
 		t.Error("a sealed request sends her code to another address")
 	}
 
@@ -229,7 +236,8 @@ func TestPortalsFilesOpenNoOtherAccount(t *testing.T) {
 			}
 		}
 		for _, clientID := range []string{site.ChatClient, site.PayrollClient} {
-			code := f.resealCookie(bobs, "sso", forged).Authorise(clientID, site.Fields{"prompt": "none"}).ReadRedirect().Get("code")
+			code := f.resealCookie(bobs, "sso", forged).
+				Authorise(clientID, site.Fields{"prompt": "none"}).ReadRedirect().Get("code")
 			f.requireNoGain(name+" in the cookie", f.RequestTokens(clientID, code))
 		}
 	}
@@ -252,13 +260,17 @@ func (f *fileThief) tryForgeries(bobs *site.Browser, clientID string, forgeries 
 		if subject == "bob" && !back.Hidden.Has("id_token") && !back.Hidden.Has("code") {
 			f.T.Errorf("bob's own request to %s ends at %v with %v", clientID, last, back.Hidden)
 		}
-		f.requireNoGain("her name in a request of "+clientID, site.JSONAnswer{Values: sealedFields{"id_token": back.Hidden.Get("id_token")}})
+		f.requireNoGain("her name in a request of "+clientID, site.JSONAnswer{
+			Values: sealedFields{"id_token": back.Hidden.Get("id_token")},
+		})
 	}
 }
 
 // tryAccountWithHerID has a real session of an account that an enroller has given her id.
 func (f *fileThief) tryAccountWithHerID() {
-	_, err := f.cluster.PutAccount(f.T.Context(), "twin", wire.NewAccount{Person: &wire.Person{ID: f.Directory.ID("ann"), Login: "ann"}})
+	_, err := f.cluster.PutAccount(f.T.Context(), "twin", wire.NewAccount{
+		Person: &wire.Person{ID: f.Directory.ID("ann"), Login: "ann"},
+	})
 	rig.Check(f.T, err)
 	_, backupCodes := f.EnrolApp(f.Invite("twin"))
 	b := f.NewBrowser()
@@ -269,10 +281,13 @@ func (f *fileThief) tryAccountWithHerID() {
 		Purpose: wire.PurposeBrowser, Session: &wire.NewSession{Key: public, Uses: []wire.SessionUse{{Kind: wire.SessionSSO, Minutes: 60}}},
 	})
 	rig.Check(f.T, err)
-	_, err = f.cluster.Verify(f.T.Context(), "twin", wire.Verification{SignIn: signIn.ID, BackupCode: wire.NewSecret(backupCodes[0])})
+	_, err = f.cluster.Verify(f.T.Context(), "twin", wire.Verification{
+		SignIn: signIn.ID, BackupCode: wire.NewSecret(backupCodes[0]),
+	})
 	rig.Check(f.T, err)
 	b = f.resealCookie(b, "sso", sealedFields{
-		"Account": "twin", "Key": sealedFields{"Salt": "salt"}, "Method": "backup_code", "Person": sealedFields{"ID": f.Directory.ID("ann")},
+		"Account": "twin", "Key": sealedFields{"Salt": "salt"},
+		"Method": "backup_code", "Person": sealedFields{"ID": f.Directory.ID("ann")},
 		"PasswordSet": "29990101000000Z",
 	})
 	code := b.Authorise(site.ChatClient).ReadRedirect().Get("code")

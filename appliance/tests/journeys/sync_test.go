@@ -222,7 +222,8 @@ func TestDirectoryThatIsBrokenSuspendsNobody(t *testing.T) {
 	if _, isHeld := errors.AsType[dirsync.MassDepartureError](err); !isHeld || !strings.Contains(err.Error(), "--allow-departures 11") {
 		t.Errorf("with too few confirmed, the run ends with %v", err)
 	}
-	if _, err = y.Run(t.Context(), dirsync.Options{AllowDepartures: len(many)}); err != nil || !slices.Equal(listSuspended(s), many) {
+	_, err = y.Run(t.Context(), dirsync.Options{AllowDepartures: len(many)})
+	if err != nil || !slices.Equal(listSuspended(s), many) {
 		t.Errorf("with all confirmed, the run suspends %q: %v", listSuspended(s), err)
 	}
 }

@@ -25,7 +25,8 @@ func TestWaivedSignInServesOneApplicationOnce(t *testing.T) {
 	b := s.NewBrowser()
 	offer := b.Authorise(site.ChatClient).EnterSSOPassword("ann").RequireText("You have 10 days left")
 	got := offer.Submit("/waiver", site.EnrolLater).RequireTokens(site.ChatClient)
-	if c := got.Claims; fmt.Sprint(c["amr"]) != "[pwd]" || c["acr"] != nil || c["strongroom_method"] != wire.Waived || c["sub"] != s.Directory.ID("ann") {
+	if c := got.Claims; fmt.Sprint(c["amr"]) != "[pwd]" || c["acr"] != nil ||
+		c["strongroom_method"] != wire.Waived || c["sub"] != s.Directory.ID("ann") {
 		t.Errorf("the token has %v", c)
 	}
 	if answer := s.AskUserinfo(got.Access); answer.Status != http.StatusOK {
@@ -35,11 +36,12 @@ func TestWaivedSignInServesOneApplicationOnce(t *testing.T) {
 	requireLogged(s, "done", "method waived")
 	isWaived := func(p *site.Page) bool { return p.HasForm("/waiver", site.EnrolLater) || p.ReadRedirect().Has("code") }
 	for what, opens := range map[string]bool{
-		"a second token":                offer.Submit("/waiver", site.EnrolLater).GivesToken(site.ChatClient),
-		"single sign-on":                b.HasSSOSession(site.ChatClient),
-		"My account":                    isWaived(b.EnterPassword("ann")) || b.IsSignedIn(),
-		"another application":           isWaived(b.Authorise(site.TicketsClient).EnterSSOPassword("ann")),
-		"a request for a second factor": isWaived(b.Authorise(site.ChatClient, site.Fields{"acr_values": "possession"}).EnterSSOPassword("ann")),
+		"a second token":      offer.Submit("/waiver", site.EnrolLater).GivesToken(site.ChatClient),
+		"single sign-on":      b.HasSSOSession(site.ChatClient),
+		"My account":          isWaived(b.EnterPassword("ann")) || b.IsSignedIn(),
+		"another application": isWaived(b.Authorise(site.TicketsClient).EnterSSOPassword("ann")),
+		"a request for a second factor": isWaived(b.Authorise(site.ChatClient, site.Fields{"acr_values": "possession"}).
+			EnterSSOPassword("ann")),
 		"a client without ask_password": isWaived(b.OpenPrompt("ann")),
 		"a step-up or a browser":        len(s.ReadAccount("ann").SignIns)+len(s.ReadAccount("ann").Credentials) > 0,
 	} {
@@ -47,17 +49,20 @@ func TestWaivedSignInServesOneApplicationOnce(t *testing.T) {
 			t.Errorf("the waiver gives %s", what)
 		}
 	}
-	if _, err := s.CheckConnector(connect.Portal); !strings.Contains(fmt.Sprint(err), `"wiki", which can't waive the second factor`) {
+	const complaint = `"wiki", which can't waive the second factor`
+	if _, err := s.CheckConnector(connect.Portal); !strings.Contains(fmt.Sprint(err), complaint) {
 		t.Errorf("the check says %v", err)
 	}
-	r, err := report.Read(t.Context(), s.Node.NewClient("tenant/"+site.Tenant+"/helpdesk/hal"), report.Options{Now: time.Now(), UnusedDays: 30})
+	r, err := report.Read(t.Context(), s.Node.NewClient("tenant/"+site.Tenant+"/helpdesk/hal"),
+		report.Options{Now: time.Now(), UnusedDays: 30})
 	rig.Check(t, err)
 	if relying := r.ListPeople(report.Waived); len(relying) != 1 || relying[0].UsedAt.IsZero() {
 		t.Errorf("the report lists %+v", relying)
 	}
 
 	offer = b.Authorise(site.ChatClient).EnterSSOPassword("ann")
-	unredeemed := offer.Submit("/waiver", site.Fields{"do": "enrol"}).RequireText("on its way to your mailbox").Submit("/waiver", site.EnrolLater)
+	unredeemed := offer.Submit("/waiver", site.Fields{"do": "enrol"}).
+		RequireText("on its way to your mailbox").Submit("/waiver", site.EnrolLater)
 	offer.Submit("/waiver", site.Fields{"do": "enrol"}).RequireText("it still works")
 	s.EnrolApp(smtp.Got(1, "ann@mail.example", "").Link())
 	if unredeemed.GivesToken(site.ChatClient) || s.AskUserinfo(got.Access).Status == http.StatusOK {
@@ -71,7 +76,8 @@ func TestWaiverEnrolsAtOnceOnlyWithEnrolWithPassword(t *testing.T) {
 	s := site.StartWithRules(t, site.Config{EnrolWithPassword: true, Language: "de"})
 	s.InviteWithID("ann")
 	s.WaiveAll(site.ChatClient)
-	if p := s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword("ann").Submit("/waiver", site.Fields{"do": "enrol"}); !site.IsEnrolment(p) {
+	p := s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword("ann").Submit("/waiver", site.Fields{"do": "enrol"})
+	if !site.IsEnrolment(p) {
 		t.Errorf("the offer leads to %v", p)
 	}
 	s.SetRules(wire.Rule{Name: "closed", Deny: true})
@@ -103,7 +109,8 @@ func TestWaiverEnds(t *testing.T) {
 			t.Fatalf("before %s: %v", c.by, reply)
 		}
 		withCode := s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword(name).Submit("/waiver", site.EnrolLater)
-		if c.event(name); s.BeginVPN(name).IsAccept() || s.JoinWiFi(name, rig.Password).IsAccept() || withCode.GivesToken(site.ChatClient) {
+		if c.event(name); s.BeginVPN(name).IsAccept() ||
+			s.JoinWiFi(name, rig.Password).IsAccept() || withCode.GivesToken(site.ChatClient) {
 			t.Errorf("the waiver outlasts %s", c.by)
 		}
 	}
@@ -138,7 +145,9 @@ func TestWaiverCoversNoOtherSpellingAndNoUncheckedPassword(t *testing.T) {
 		}
 	}
 	ctx := client.WithRules(t.Context(), s.ReadAccount("dora").RulesVersion)
-	answer, err := s.Frontend.Verify(ctx, "dora", wire.Verification{Waiver: &wire.WaiverRequest{Application: "vpn", Person: s.Directory.ID("ann")}})
+	answer, err := s.Frontend.Verify(ctx, "dora", wire.Verification{
+		Waiver: &wire.WaiverRequest{Application: "vpn", Person: s.Directory.ID("ann")},
+	})
 	if err != nil || answer.Outcome != wire.Wrong {
 		t.Errorf("another person's password gets %+v, %v", answer, err)
 	}
@@ -187,7 +196,9 @@ func TestPolicyNamesWhatIsWrongWithRulesAndWaivers(t *testing.T) {
 
 func TestWaivedTokenIsShortAndNeverComesBack(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{PortalTables: func(*rig.Directory) string { return site.RuledClientTable("long", "token_minutes = 480") }})
+	s := site.StartWithRules(t, site.Config{PortalTables: func(*rig.Directory) string {
+		return site.RuledClientTable("long", "token_minutes = 480")
+	}})
 	s.InviteWithID("ann")
 	s.WaiveAll("long")
 	for i, change := range []func(*wire.Policy){

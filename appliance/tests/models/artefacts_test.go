@@ -47,7 +47,9 @@ func (h *history) tryArtefact(a *artefact) {
 
 // listUnusedArtefacts returns those that work once, and may still do so.
 func (h *history) listUnusedArtefacts() []*artefact {
-	return site.Filter(h.artefacts, func(a *artefact) bool { return a.worksOnce && !a.isRetired && a.expect().verdict != mustRefuse })
+	return site.Filter(h.artefacts, func(a *artefact) bool {
+		return a.worksOnce && !a.isRetired && a.expect().verdict != mustRefuse
+	})
 }
 
 // keepSession copies the browser's cookies as they are now.

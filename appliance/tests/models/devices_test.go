@@ -67,7 +67,9 @@ func addDevice(h *history) {
 	s := h.openAnySession()
 	added := h.signIfAsked(&s, s.ChangeAccount(site.Fields{"do": "add-device"})).ScanDeviceCode()
 	added.SetPush(!h.isOneIn(3))
-	h.addCredential(&credential{kind: wire.KindDevice, device: added, app: added.Offline, deviceBrowser: added.OpenInBrowser().Browser})
+	h.addCredential(&credential{
+		kind: wire.KindDevice, device: added, app: added.Offline, deviceBrowser: added.OpenInBrowser().Browser,
+	})
 }
 
 func hasDevice(h *history) bool { return len(h.oracle.listLiving(wire.KindDevice)) > 0 }
@@ -108,7 +110,8 @@ func canLoseDevice(h *history) bool { return len(h.listLosableDevices()) > 0 }
 
 func loseDevice(h *history) {
 	c := pick(h, h.listLosableDevices())
-	h.site.RequireDone(h.site.Frontend.ChangeCredential(h.t.Context(), person, c.id, wire.CredentialChange{State: wire.StateLost}))
+	h.site.RequireDone(h.site.Frontend.ChangeCredential(h.t.Context(),
+		person, c.id, wire.CredentialChange{State: wire.StateLost}))
 
 	reason := c.name + " was reported lost"
 	open := site.Filter(h.oracle.proofs, func(p *proof) bool { return p.credential == nil && p.endReason == "" })

@@ -56,7 +56,9 @@ func (h *history) planVisitsThroughDirectory() []visit {
 // planWorkingVisits returns a visit that has to work for each of some doors.
 func (h *history) planWorkingVisits(isChosen func(*door) bool) (visits []visit) {
 	for _, d := range doors {
-		working := site.Filter(h.oracle.listWorking(d), func(c *credential) bool { return !kinds[c.kind].needsMessage && c.device == nil })
+		working := site.Filter(h.oracle.listWorking(d), func(c *credential) bool {
+			return !kinds[c.kind].needsMessage && c.device == nil
+		})
 		if isChosen(d) && len(working) > 0 {
 			visits = append(visits, visit{door: d, spelling: ownSpelling, credential: pick(h, working)})
 		}

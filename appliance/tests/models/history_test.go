@@ -75,7 +75,8 @@ func startHistory(t *testing.T, seed uint64) *history {
 	h.site.StartAgent()
 	h.oracle = &oracle{clock: h.site.Clock, config: config, foldNames: h.site.Policy.FoldNames}
 	h.note("enrol_with_password %t, account_attribute %t, a filter with mail %t, fold_names %t, lower_case %t, in %s",
-		config.EnrolWithPassword, !config.NoAccountAttribute, !config.FilterByUIDOnly, h.oracle.foldNames, config.LowerCase, config.Language)
+		config.EnrolWithPassword, !config.NoAccountAttribute, !config.FilterByUIDOnly,
+		h.oracle.foldNames, config.LowerCase, config.Language)
 	colleagueApp, _ := h.site.EnrolApp(h.site.Invite(colleague))
 	h.colleagueApp = &credential{kind: wire.KindAuthenticator, app: colleagueApp}
 	return h

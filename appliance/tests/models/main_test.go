@@ -5,7 +5,8 @@
 // oracle says for each try whether it has to open, must be refused, or isn't specified. The oracle follows the manual, and
 // shares no code with the product.
 //
-// Each history is in one of the built-in languages, and no page may have another. Tests name English words, which the rig translates.
+// Each history is in one of the built-in languages, and no page may have another. Tests name English words, which the
+// rig translates.
 //
 // rules_test.go has histories of their own, of access rules, groups and the waiver for several people.
 // In reach_test.go, a person with a password and one factor tries to get further than the rules allow.

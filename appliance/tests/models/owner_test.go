@@ -20,7 +20,9 @@ type session struct {
 
 // listSigners returns the credentials with which the owner can sign in for a change, which may take two codes.
 func (h *history) listSigners() []*credential {
-	return site.Filter(h.oracle.listWorking(portalDoor), func(c *credential) bool { return c.isFactor() && len(c.backupCodes) != 1 })
+	return site.Filter(h.oracle.listWorking(portalDoor), func(c *credential) bool {
+		return c.isFactor() && len(c.backupCodes) != 1
+	})
 }
 
 func (h *history) openSession(c *credential) session {

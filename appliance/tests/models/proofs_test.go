@@ -108,7 +108,8 @@ func canSuspendWithPass(h *history) bool {
 func suspendWithPass(h *history) {
 	c := pick(h, h.listSigners())
 	last := h.openSession(h.listWorkingPasses()[0]).ChangeAccount(site.Fields{"do": "suspend", "id": c.id})
-	h.compare("the suspension of "+c.name, expectRefusal("a pass only signs in"), h.judgePage(last, last.Shows("It is suspended")))
+	h.compare("the suspension of "+c.name, expectRefusal("a pass only signs in"),
+		h.judgePage(last, last.Shows("It is suspended")))
 	last.CancelSignIn()
 }
 

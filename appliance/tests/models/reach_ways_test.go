@@ -252,7 +252,8 @@ func (h *reachHistory) enrolAsNewcomer() {
 		for _, application := range append([]string{wire.MyAccount}, reachClients...) {
 			to := destination{application, address}
 			offer = h.givePassword(h.site.NewBrowser(), to)
-			h.compare(fmt.Sprint("an enrolment at ", to), h.model.expectChange(nil, to), h.judgePage(offer, site.IsEnrolment(offer)))
+			h.compare(fmt.Sprint("an enrolment at ", to), h.model.expectChange(nil, to),
+				h.judgePage(offer, site.IsEnrolment(offer)))
 		}
 	}
 	if !site.IsEnrolment(offer) || h.isOneIn(2) {

@@ -91,7 +91,8 @@ func TestRandomRulesAgreeWithTheOracleAndWithExplain(t *testing.T) {
 		c := h.drawCase()
 		want, explained, got := h.expectEntry(c), h.explain(c), h.signIn(c)
 		if got != want || explained != want {
-			t.Fatalf("case %d: %+v of %+v opens: %t, explain says %t, and the oracle %t. The policy: %+v", i, c, *c.who, got, explained, want, s.Policy)
+			t.Fatalf("case %d: %+v of %+v opens: %t, explain says %t, and the oracle %t. The policy: %+v",
+				i, c, *c.who, got, explained, want, s.Policy)
 		}
 		h.compareForecasts(c, got)
 		tally[fmt.Sprint(c.method, " ", got)]++

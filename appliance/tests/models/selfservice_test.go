@@ -65,7 +65,8 @@ func canTurnOnProtection(h *history) bool {
 
 func turnOnProtection(h *history) {
 	s := h.openAnySession()
-	link := h.signIfAsked(&s, s.ChangeAccount(site.Fields{"do": "protection-on"})).RequireText("protection is on").ReadElement("code", "undo-link")
+	link := h.signIfAsked(&s, s.ChangeAccount(site.Fields{"do": "protection-on"})).
+		RequireText("protection is on").ReadElement("code", "undo-link")
 	state := &protectionLink{life: h.oracle.startLifetime(undoLife)}
 	h.oracle.account.protectionLink = state
 	h.keepArtefact(&artefact{
@@ -107,8 +108,8 @@ func canRecover(h *history) bool {
 	return isAccountActive(h) && h.oracle.allowsCodes() && !h.oracle.noWebDevices && len(h.listSigners()) > 0
 }
 
-// StartRecovery first lets the pause after any earlier one pass. The checks after each step sign in, which stops a recovery. So one
-// step has all of it.
+// StartRecovery first lets the pause after any earlier one pass. The checks after each step sign in, which stops a
+// recovery. So one step has all of it.
 func (h *history) startRecovery() (link string) {
 	h.passTime(recoveryPause + time.Hour)
 	return h.site.NewBrowser().StartRecovery(person, rig.Password).ReadRecoveryLink()

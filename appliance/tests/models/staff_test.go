@@ -134,7 +134,9 @@ func (h *history) setPasskeyRequired(required bool) {
 }
 
 func letTimePass(h *history) {
-	h.passTime(pick(h, []time.Duration{11 * time.Minute, 2 * time.Hour, 6 * site.Day, 8 * site.Day, 29 * site.Day, 31 * site.Day}))
+	h.passTime(pick(h, []time.Duration{
+		11 * time.Minute, 2 * time.Hour, 6 * site.Day, 8 * site.Day, 29 * site.Day, 31 * site.Day,
+	}))
 }
 
 func (h *history) listUnfinishedEnrolments() (lives []*lifetime) {

@@ -13,7 +13,8 @@ import (
 	"strongroom.internal/tests/need"
 )
 
-// The program in appliance/docs/reference/audit-tools.md shares nothing with this module. It has to accept what we accept, and refuse the same.
+// The program in appliance/docs/reference/audit-tools.md shares nothing with this module. It has to accept what we
+// accept, and refuse the same.
 func TestPythonOfTheDocs(t *testing.T) {
 	need.Installed(t, "python3", "openssl")
 	script := codeblock.Text(t, "block:audit-python")

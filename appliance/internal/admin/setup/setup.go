@@ -70,7 +70,8 @@ func Run(ctx context.Context, t *term.Terminal, o Options) error {
 	}
 	service, err := user.Lookup(config.ModuleUser)
 	if _, booted := os.Stat("/run/systemd/system"); errors.Join(err, booted) != nil || os.Geteuid() != 0 {
-		return errors.New("this command needs root, systemd, and the users of the package; see \"Create a cluster by hand\" in manual-setup.md")
+		return errors.New("this command needs root, systemd, and the users of the package; " +
+			"see \"Create a cluster by hand\" in manual-setup.md")
 	}
 	s := &installer{Terminal: t, Options: o, ctx: ctx}
 	s.moduleUID, err = strconv.Atoi(service.Uid)

@@ -36,7 +36,9 @@ var (
 		"Password-Verified", "Person-Address", "Person-Browser",
 	}
 	accountMethods = []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
-	readablePaths  = []string{"/v1/accounts", "/v1/eligibility", "/v1/notices", "/docs", "/openapi.json", "/openapi-front-end.json"}
+	readablePaths  = []string{
+		"/v1/accounts", "/v1/eligibility", "/v1/notices", "/docs", "/openapi.json", "/openapi-front-end.json",
+	}
 )
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -72,7 +72,8 @@ func newStateLogger(log hclog.Logger) func(hsm.State) {
 
 // ErrUsed says that the token belongs to a cluster, or to an init or a join that was interrupted.
 var ErrUsed = errors.New("the module holds a cluster's wrapping key already, so it may be a safe or a node: use another one. " +
-	"Only if an interrupted init or join left the key there, or that cluster is gone for good, initialise the token again, or clear the TPM. " +
+	"Only if an interrupted init or join left the key there, " +
+	"or that cluster is gone for good, initialise the token again, or clear the TPM. " +
 	"Clearing also destroys other programs' keys, such as those of encrypted disks")
 
 // CheckUnused refuses a token that holds a wrapping key: ErrUsed.

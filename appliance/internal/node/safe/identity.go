@@ -40,7 +40,8 @@ func hasLogKey(ctx context.Context, pool *hsm.Pool) (bool, error) {
 // errorForFormerNode refuses a new safe.
 func (s *Safe) errorForFormerNode() error {
 	return term.WithExit(term.ExitFailure, fmt.Errorf("the module of %s has the keys of a node, and a node must not be able to pass the "+
-		"wrapping key on; nothing was done. Use a module that no node has. If that node is gone, clear the TPM, or initialise the token again. "+
+		"wrapping key on; nothing was done. Use a module that no node has. "+
+		"If that node is gone, clear the TPM, or initialise the token again. "+
 		"Clearing also destroys other programs' keys, such as those of encrypted disks", s.Path))
 }
 

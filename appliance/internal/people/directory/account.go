@@ -49,8 +49,9 @@ func (p Person) findAccount(ctx context.Context, cluster *client.Client, read ma
 	return p.ChooseAccount(found)
 }
 
-// FindConfirmedAccount is FindAccountAndReport for those who check receipts. If the account has another name than the directory gives, a majority
-// of the nodes has to agree. Otherwise one node could offer an account of its own, whose passkey gets a good receipt.
+// FindConfirmedAccount is FindAccountAndReport for those who check receipts. If the account has another name than the
+// directory gives, a majority of the nodes has to agree. Otherwise one node could offer an account of its own, whose
+// passkey gets a good receipt.
 func (p Person) FindConfirmedAccount(ctx context.Context, cluster *client.Client) (string, error) {
 	account, err := p.FindAccountAndReport(ctx, cluster)
 	if err != nil || slices.Contains(p.spellings(), account) {

@@ -87,7 +87,8 @@ func (s *Sender) pollCluster(ctx context.Context, workers map[string]chan []wire
 	for pauseUnlessDone(ctx, pollInterval) {
 		list, err := s.cluster.ListLogouts(ctx)
 		if err != nil {
-			warnings.warnSparingly(ctx, "no application gets logouts until the cluster answers and all its nodes are upgraded", err)
+			warnings.warnSparingly(ctx,
+				"no application gets logouts until the cluster answers and all its nodes are upgraded", err)
 			continue
 		}
 

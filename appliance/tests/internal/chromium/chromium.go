@@ -26,7 +26,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// Browser is a real browser, for what takes days on the node's clock. tests/browser has all others, whose nodes keep the machine's time.
+// Browser is a real browser, for what takes days on the node's clock. tests/browser has all others, whose nodes keep
+// the machine's time.
 type Browser struct {
 	T        *testing.T
 	Ctx      context.Context
@@ -46,10 +47,12 @@ func Start(t *testing.T, language string) *Browser {
 		chromedp.ExecPath(program), chromedp.UserDataDir(dir), chromedp.Env("HOME=" + dir),
 		chromedp.Headless, chromedp.DisableGPU, chromedp.NoFirstRun,
 		chromedp.Flag("disable-background-networking", true), chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("accept-lang", language), chromedp.Flag("hide-scrollbars", true), chromedp.Flag("no-sandbox", os.Geteuid() == 0),
+		chromedp.Flag("accept-lang", language), chromedp.Flag("hide-scrollbars", true),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0),
 	}
 	allocator, release := chromedp.NewExecAllocator(context.Background(), options...)
-	ctx, _ := chromedp.NewContext(allocator, chromedp.WithErrorf(func(string, ...any) {})) // it logs events that are newer than it
+	// chromedp logs events that are newer than it.
+	ctx, _ := chromedp.NewContext(allocator, chromedp.WithErrorf(func(string, ...any) {}))
 	t.Cleanup(func() {
 		_ = chromedp.Cancel(ctx) // waits for Chromium to end
 		release()
@@ -80,7 +83,8 @@ func (c *Browser) NewWindow() Window {
 	addReader := chromedp.ActionFunc(func(ctx context.Context) (err error) {
 		w.Reader, err = webauthn.AddVirtualAuthenticator(&webauthn.VirtualAuthenticatorOptions{
 			Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportInternal,
-			HasResidentKey: true, HasUserVerification: true, IsUserVerified: true, HasPrf: true, AutomaticPresenceSimulation: true,
+			HasResidentKey: true, HasUserVerification: true,
+			IsUserVerified: true, HasPrf: true, AutomaticPresenceSimulation: true,
 		}).Do(ctx)
 		return err
 	})
@@ -133,7 +137,8 @@ func (w Window) AwaitScript(script string) (result string) {
 // UseElement waits until a page is loaded and shows an element, and then evaluates an expression about it, which calls it e.
 func (w Window) UseElement(selector, expression string) string {
 	w.T.Helper()
-	return w.AwaitScript(fmt.Sprintf(`((e) => document.readyState === "complete" && e?.checkVisibility() ? (%s) : "")(document.querySelector(%q))`,
+	return w.AwaitScript(fmt.Sprintf(
+		`((e) => document.readyState === "complete" && e?.checkVisibility() ? (%s) : "")(document.querySelector(%q))`,
 		expression, selector))
 }
 
@@ -163,7 +168,8 @@ func (w Window) Read(selector string) string {
 func (w Window) See(screen, text string) {
 	w.T.Helper()
 	translations, _ := json.Marshal(site.Translate(text, w.Language))
-	w.UseElement("body", fmt.Sprintf(`%s.some((text) => e.innerText.replace(/\s+/g, " ").includes(text)) ? "seen" : ""`, translations))
+	w.UseElement("body",
+		fmt.Sprintf(`%s.some((text) => e.innerText.replace(/\s+/g, " ").includes(text)) ? "seen" : ""`, translations))
 	if marked := w.UseElement("html", "e.lang"); marked != w.Language {
 		w.T.Errorf("%s is marked as %s", screen, marked)
 	}

@@ -15,7 +15,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-const IPhoneAgent = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_5 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/18.5 Mobile/15E148 Safari/604.1"
+const IPhoneAgent = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_5 like Mac OS X) AppleWebKit/605.1.15 " +
+	"(KHTML, like Gecko) Version/18.5 Mobile/15E148 Safari/604.1"
 
 // NewTab shares the window's cookies and storage.
 func (w Window) NewTab() Window {
@@ -47,11 +48,13 @@ func (w Window) RunOnEachPage(script string) {
 	}))
 }
 
-// Leave runs a script such as history.back(), and waits for the next page or screen. That must not be the browser's own error, as when it
-// would have to send a form again.
+// Leave runs a script such as history.back(), and waits for the next page or screen. That must not be the browser's own
+// error, as when it would have to send a form again.
 func (w Window) Leave(script string) {
 	w.T.Helper()
-	w.UseElement("html", fmt.Sprintf(`window.isLeft = true, onpageshow = onhashchange = () => (window.isLeft = false), setTimeout(() => %s), "left"`, script))
+	w.UseElement("html", fmt.Sprintf(
+		`window.isLeft = true, onpageshow = onhashchange = () => (window.isLeft = false), setTimeout(() => %s), "left"`,
+		script))
 	if scheme := w.UseElement("html", `window.isLeft ? "" : location.protocol`); scheme == "chrome-error:" {
 		w.T.Fatalf("%s leads to the browser's page for errors", script)
 	}

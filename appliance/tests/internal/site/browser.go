@@ -67,7 +67,8 @@ func (b *Browser) Post(path string, fields url.Values) *Page {
 func (b *Browser) Send(method, path string, fields url.Values) *Page {
 	t := b.Site.T
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), method, cmp.Or(b.Server, b.Site.PortalURL)+path, strings.NewReader(fields.Encode()))
+	request, err := http.NewRequestWithContext(t.Context(), method,
+		cmp.Or(b.Server, b.Site.PortalURL)+path, strings.NewReader(fields.Encode()))
 	rig.Check(t, err)
 	if method == http.MethodPost {
 		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -100,7 +101,10 @@ func (b *Browser) sendRequest(request *http.Request) *Page {
 	if location := response.Header.Get("Location"); strings.HasPrefix(location, "/") {
 		return b.Get(location)
 	}
-	shown := &Page{Browser: b, Address: request.URL.RequestURI(), Status: response.StatusCode, Header: response.Header, HTML: string(body)}
+	shown := &Page{
+		Browser: b, Address: request.URL.RequestURI(), Status: response.StatusCode, Header: response.Header,
+		HTML: string(body),
+	}
 	if strings.HasPrefix(request.URL.String(), b.Site.PortalURL+"/") {
 		shown.checkWayOn()
 		shown.checkLanguage()
@@ -151,7 +155,9 @@ func (p *Page) String() string {
 // Shows takes English words, whatever the page's language is.
 func (p *Page) Shows(words string) bool {
 	shown := p.Text()
-	return slices.ContainsFunc(Translate(words, p.Browser.Language), func(text string) bool { return strings.Contains(shown, text) })
+	return slices.ContainsFunc(Translate(words, p.Browser.Language), func(text string) bool {
+		return strings.Contains(shown, text)
+	})
 }
 
 // RequireText ends the test unless the page shows a text.

@@ -48,7 +48,8 @@ func (s *Site) AskPAM(table, name, typed string) string {
 func (s *Site) StartLemonLDAP(table string) func(name, code string) bool {
 	s.T.Helper()
 	address := rig.FreeAddress(s.T)
-	s.StartConnector(connect.LemonLDAP, "verifier", fmt.Sprintf("listen = %q\nsecret_file = 'secret'\nservice = 'sso'\n%s", address, table))
+	s.StartConnector(connect.LemonLDAP,
+		"verifier", fmt.Sprintf("listen = %q\nsecret_file = 'secret'\nservice = 'sso'\n%s", address, table))
 	rig.AwaitPort(s.T, address)
 	s.T.Cleanup(s.Web.CloseIdleConnections)
 	call := func(path, name, code string) bool {

@@ -44,7 +44,10 @@ func StartWithDesk(t testing.TB) (*Site, *Desk) {
 func (s *Site) StartDesk(settings string) *Desk {
 	s.T.Helper()
 	address := rig.FreeAddress(s.T)
-	d := &Desk{Site: s, URL: "http://" + strings.Replace(address, "127.0.0.1", RelyingParty, 1), Passkeys: map[string]*passkeytest.Key{}}
+	d := &Desk{
+		Site: s, URL: "http://" + strings.Replace(address, "127.0.0.1", RelyingParty, 1),
+		Passkeys: map[string]*passkeytest.Key{},
+	}
 	d.settings = fmt.Sprintf(`url = %q
 portal_url = %q
 verifier_credentials = %q
@@ -175,11 +178,14 @@ func (s *Site) AddPeopleForReport() (failures int) {
 		})
 		rig.Check(s.T, err)
 	})
-	s.RequireDone(s.Frontend.ConfirmCredential(s.T.Context(), "tess", added.Issued.Credential, wire.Confirmation{Code: wire.NewSecret(code)}))
+	s.RequireDone(s.Frontend.ConfirmCredential(s.T.Context(), "tess",
+		added.Issued.Credential, wire.Confirmation{Code: wire.NewSecret(code)}))
 	s.EnrolApp(s.Invite("ann"))
 	s.ResetAccount("ann")
 	for ; ; failures++ {
-		answer, err := s.Frontend.Verify(s.T.Context(), "<b>", wire.Verification{Code: wire.NewSecret(fmt.Sprintf("%06d", failures))})
+		answer, err := s.Frontend.Verify(s.T.Context(), "<b>", wire.Verification{
+			Code: wire.NewSecret(fmt.Sprintf("%06d", failures)),
+		})
 		rig.Check(s.T, err)
 		if answer.Outcome == wire.Locked {
 			return failures

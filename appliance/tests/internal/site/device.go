@@ -51,7 +51,9 @@ func (s *Site) holdDevice(key *device.Key, b *wire.Binding) *TrustedDevice {
 	binding := device.Binding{Tenant: b.Tenant, Account: b.Account, Credential: b.Credential, Version: b.Version}
 	seed, err := key.OpenSeed(binding, device.Envelope{Format: b.Format, Ephemeral: b.Ephemeral, Wrapped: b.Wrapped})
 	rig.Check(s.T, err)
-	return &TrustedDevice{site: s, account: b.Account, ID: b.Credential, Key: key, Offline: &App{Clock: s.Clock, Seed: seed.Reveal()}}
+	return &TrustedDevice{
+		site: s, account: b.Account, ID: b.Credential, Key: key, Offline: &App{Clock: s.Clock, Seed: seed.Reveal()},
+	}
 }
 
 // SetPush gives the device a push that no portal can open, or takes it away as a portal does when the subscription is dead.
@@ -129,7 +131,9 @@ func (d *TrustedDevice) OpenApp() *rig.WebApp {
 
 // NewWebApp has an address of its own, as each browser has.
 func (s *Site) NewWebApp() *rig.WebApp {
-	return rig.NewWebApp(s.T, s.PortalURL, &http.Client{Transport: forwardedFor{s.NewBrowser().Address, s.Web.Transport}, Timeout: rig.Patience})
+	return rig.NewWebApp(s.T, s.PortalURL, &http.Client{
+		Transport: forwardedFor{s.NewBrowser().Address, s.Web.Transport}, Timeout: rig.Patience,
+	})
 }
 
 // forwardedFor is a proxy in front of the portal.

@@ -176,7 +176,9 @@ func (n *ServedNode) newClientAt(address, identity string) *client.Client {
 	n.T.Helper()
 	config, err := n.IssueCredentials(identity).TLS()
 	rig.Check(n.T, err)
-	c, err := client.New(client.Config{Nodes: []string{address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
+	c, err := client.New(client.Config{
+		Nodes: []string{address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience,
+	})
 	rig.Check(n.T, err)
 	n.T.Cleanup(c.Close)
 	return c

@@ -46,7 +46,8 @@ func (s *Site) oidcTable() string {
 	s.T.Helper()
 	keys, err := MakeTokenKeys()
 	rig.Check(s.T, err)
-	inFile := fmt.Sprintf("[oidc]\ntoken_keys_file = %q", rig.Write(s.T, filepath.Join(s.T.TempDir(), "tokens.pem"), string(keys)))
+	inFile := fmt.Sprintf("[oidc]\ntoken_keys_file = %q",
+		rig.Write(s.T, filepath.Join(s.T.TempDir(), "tokens.pem"), string(keys)))
 	return fmt.Sprintf(`%s
 [[oidc.clients]]
 id = %q
@@ -57,7 +58,8 @@ trusted_browsers = true
 `, cmp.Or(s.Config.KeyTables, inFile), OIDCClientID, RedirectURI)
 }
 
-// OpenPrompt is a person who comes from the OpenID client, which has checked their password. more adds parameters, such as claims.
+// OpenPrompt is a person who comes from the OpenID client, which has checked their password. more adds parameters, such
+// as claims.
 func (b *Browser) OpenPrompt(name string, more ...Fields) *Page {
 	b.Site.T.Helper()
 	challenge := sha256.Sum256([]byte(CodeVerifier))
@@ -158,8 +160,10 @@ func (s *Site) SignRequest(name string, issued time.Time) string {
 	challenge := sha256.Sum256([]byte(CodeVerifier))
 	encode := base64.RawURLEncoding.EncodeToString
 	claims, err := json.Marshal(Object{
-		"iss": OIDCClientID, "aud": s.PortalURL, "iat": issued.Unix(), "jti": NewToken().Reveal(), "login_hint": name, "scope": "openid",
-		"response_type": "code", "redirect_uri": RedirectURI, "code_challenge": encode(challenge[:]), "code_challenge_method": "S256",
+		"iss": OIDCClientID, "aud": s.PortalURL, "iat": issued.Unix(),
+		"jti": NewToken().Reveal(), "login_hint": name, "scope": "openid",
+		"response_type": "code", "redirect_uri": RedirectURI,
+		"code_challenge": encode(challenge[:]), "code_challenge_method": "S256",
 	})
 	rig.Check(s.T, err)
 	signed := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(claims)

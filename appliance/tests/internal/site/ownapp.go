@@ -40,7 +40,8 @@ func (b *Browser) callApp(name string, body Object) (answer AppAnswer) {
 	t.Helper()
 	text, err := json.Marshal(body)
 	rig.Check(t, err)
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, b.Site.PortalURL+"/key/api/"+name, bytes.NewReader(text))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		b.Site.PortalURL+"/key/api/"+name, bytes.NewReader(text))
 	rig.Check(t, err)
 	request.Header.Set("Content-Type", "application/json")
 	p := b.sendRequest(request)
@@ -72,7 +73,10 @@ func (s *Site) setUpApp(call string, body Object, isLocked bool) (OwnApp, AppAns
 	s.T.Helper()
 	key, err := device.NewKey()
 	rig.Check(s.T, err)
-	body["device"] = Object{"public_key": key.Public(), "name": "<b>Phone</b>", "model": "Pixel 9", "system_version": "Android 16", "locked": isLocked}
+	body["device"] = Object{
+		"public_key": key.Public(), "name": "<b>Phone</b>", "model": "Pixel 9", "system_version": "Android 16",
+		"locked": isLocked,
+	}
 	b := s.NewBrowser()
 	answer := b.callApp(call, body)
 	if answer.Binding == nil {
@@ -131,10 +135,16 @@ func (s *Site) FinishRecovery(link, password string) (OwnApp, AppAnswer) {
 func (a OwnApp) DecideRecovery(decision string) AppAnswer {
 	a.site.T.Helper()
 	running := a.site.ReadAccount(a.account).Recovery
-	sign := map[string]func(device.Recovery, time.Time) (int64, []byte, error){wire.Confirm: a.Key.ConfirmRecovery, wire.Cancel: a.Key.CancelRecovery}
-	timeMS, signature, err := sign[decision](device.Recovery{Tenant: Tenant, Account: a.account, ID: running.ID, Nonce: running.Nonce, Device: a.ID}, time.Now())
+	sign := map[string]func(device.Recovery, time.Time) (int64, []byte, error){
+		wire.Confirm: a.Key.ConfirmRecovery, wire.Cancel: a.Key.CancelRecovery,
+	}
+	timeMS, signature, err := sign[decision](device.Recovery{
+		Tenant: Tenant, Account: a.account, ID: running.ID, Nonce: running.Nonce, Device: a.ID,
+	}, time.Now())
 	rig.Check(a.site.T, err)
-	return a.CallSigned("decide-recovery", Object{"recovery": running.ID, "decision": decision, "time_ms": timeMS, "signature": signature})
+	return a.CallSigned("decide-recovery", Object{
+		"recovery": running.ID, "decision": decision, "time_ms": timeMS, "signature": signature,
+	})
 }
 
 // AskForPasswordReset answers with a pass, or with a problem.

@@ -114,7 +114,10 @@ func (s *Site) AskRADIUS(request RADIUSRequest) RADIUSReply {
 	answer, err := s.ExchangeRADIUS(ctx, request.Gateway, packet)
 	rig.Check(s.T, err)
 	request.state = rfc2865.State_Get(answer)
-	return RADIUSReply{code: answer.Code, Message: rfc2865.ReplyMessage_GetString(answer), Filter: rfc2865.FilterID_GetString(answer), site: s, next: request}
+	return RADIUSReply{
+		code: answer.Code, Message: rfc2865.ReplyMessage_GetString(answer), Filter: rfc2865.FilterID_GetString(answer),
+		site: s, next: request,
+	}
 }
 
 // ExchangeRADIUS adds the Message-Authenticator (RFC 3579, Section 3.2), and sends the packet until it is answered.
@@ -135,7 +138,8 @@ func (s *Site) ExchangeRADIUS(ctx context.Context, gateway string, packet *radiu
 func (s *Site) RunRadclient(attributes string) string {
 	s.T.Helper()
 	need.Installed(s.T, "radclient")
-	command := exec.CommandContext(rig.Deadline(s.T, rig.Patience), "radclient", "-x", "-r", "10", "-t", "2", s.RADIUSAddress, "auth", rig.Secret)
+	command := exec.CommandContext(rig.Deadline(s.T, rig.Patience),
+		"radclient", "-x", "-r", "10", "-t", "2", s.RADIUSAddress, "auth", rig.Secret)
 	command.Stdin = strings.NewReader(`User-Name = "ann", Message-Authenticator = 0x00, ` + attributes)
 	output, err := command.CombinedOutput() // it fails unless the answer is Access-Accept
 	_, answer, found := strings.Cut(string(output), "Received ")

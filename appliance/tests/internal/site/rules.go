@@ -19,7 +19,8 @@ import (
 
 // RuledClientTable is an ordinary client with more settings.
 func RuledClientTable(id, more string) string {
-	return fmt.Sprintf("[[oidc.clients]]\nid = %q\nask_password = true\nsecret_file = 'secret'\nredirect_uris = [%q]\n%s\n", id, RedirectURI, more)
+	return fmt.Sprintf("[[oidc.clients]]\nid = %q\nask_password = true\n"+
+		"secret_file = 'secret'\nredirect_uris = [%q]\n%s\n", id, RedirectURI, more)
 }
 
 // StartWithRules runs a company with the clients chat and tickets, whose connectors the rules bind.
@@ -84,8 +85,8 @@ func (s *Site) CheckConnector(k connect.Connector) (string, error) {
 	return warnings.String(), err
 }
 
-// StartGateways runs another RADIUS server in the place of the site's. The first gateway has the address 127.0.0.1 and the service g1,
-// and so on.
+// StartGateways runs another RADIUS server in the place of the site's. The first gateway has the address 127.0.0.1 and
+// the service g1, and so on.
 func (s *Site) StartGateways(top string, gateways ...string) {
 	s.T.Helper()
 	s.RADIUSAddress = rig.FreeAddress(s.T)
@@ -94,7 +95,8 @@ func (s *Site) StartGateways(top string, gateways ...string) {
 		if !strings.Contains(gateway, "accepts") {
 			gateway += "\naccepts = ['password_and_code']"
 		}
-		settings += fmt.Sprintf("[[clients]]\nnetwork = '127.0.0.%d/32'\nsecret_file = 'secret'\nservice = 'g%[1]d'\n%s\n", i+1, gateway)
+		settings += fmt.Sprintf(
+			"[[clients]]\nnetwork = '127.0.0.%d/32'\nsecret_file = 'secret'\nservice = 'g%[1]d'\n%s\n", i+1, gateway)
 	}
 	s.StartConnector(connect.RADIUS, "verifier", settings)
 	rig.Eventually(s.T, func(ctx context.Context) error {

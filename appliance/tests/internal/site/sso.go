@@ -41,7 +41,10 @@ func OrdinaryClientTables(d *rig.Directory) (tables string) {
 
 // NewAuthorisation returns the parameters of an ordinary client's request. An empty value in changes removes one.
 func NewAuthorisation(client string, changes ...Fields) url.Values {
-	all := Fields{"client_id": client, "response_type": "code", "scope": "openid", "redirect_uri": RedirectURI, "state": "a state", "nonce": "a nonce"}
+	all := Fields{
+		"client_id": client, "response_type": "code", "scope": "openid", "redirect_uri": RedirectURI,
+		"state": "a state", "nonce": "a nonce",
+	}
 	for _, change := range changes {
 		maps.Copy(all, change)
 	}
@@ -112,7 +115,8 @@ type BackChannelCall struct {
 
 func (s *Site) CallBackChannel(call BackChannelCall) JSONAnswer {
 	s.T.Helper()
-	request, err := http.NewRequestWithContext(s.T.Context(), call.Method, s.PortalURL+call.Path, strings.NewReader(call.Form.Encode()))
+	request, err := http.NewRequestWithContext(s.T.Context(), call.Method,
+		s.PortalURL+call.Path, strings.NewReader(call.Form.Encode()))
 	rig.Check(s.T, err)
 	if call.Form != nil {
 		request.Method = http.MethodPost

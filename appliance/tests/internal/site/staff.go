@@ -186,7 +186,9 @@ func (s *Site) RequireDone(answer *wire.Answer, err error) *wire.Answer {
 // InviteWithID is invite for a person of the directory, whose login names the account.
 func (s *Site) InviteWithID(login string) (link string) {
 	s.T.Helper()
-	_, err := s.Frontend.PutAccount(s.T.Context(), login, wire.NewAccount{Person: &wire.Person{ID: s.Directory.ID(login), Login: login}})
+	_, err := s.Frontend.PutAccount(s.T.Context(), login, wire.NewAccount{
+		Person: &wire.Person{ID: s.Directory.ID(login), Login: login},
+	})
 	rig.Check(s.T, err)
 	return s.Invite(login)
 }

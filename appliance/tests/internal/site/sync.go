@@ -22,7 +22,8 @@ func (s *Site) NewSynchroniser(settings string) Synchroniser {
 	s.T.Helper()
 	credentials := s.Node.IssueCredentials("tenant/" + Tenant + "/enroller/directory")
 	path := rig.Write(s.T, filepath.Join(s.T.TempDir(), "directory.toml"), fmt.Sprintf(
-		"nodes = [%q]\ncredentials = %q\nurl = %q\ncompany = \"ACME\"\nhelp = \"the help desk\"\n%s\n", s.Node.Address, credentials, s.PortalURL, settings))
+		"nodes = [%q]\ncredentials = %q\nurl = %q\ncompany = \"ACME\"\nhelp = \"the help desk\"\n%s\n",
+		s.Node.Address, credentials, s.PortalURL, settings))
 	opened, closeAll, err := connect.OpenSynchroniser(path, hclog.NewNullLogger())
 	rig.Check(s.T, err)
 	s.T.Cleanup(closeAll)
