@@ -162,6 +162,8 @@ var exits = []string{
 	"strongroom connect plan --offline --file missing.toml",
 	"strongroom cluster status --client-config auditor.toml",
 	"strongroom cluster status --client-config down.toml --timeout 100ms",
+	"strongroom cluster status --strict --client-config auditor.toml",
+	"strongroom cluster status --strict --client-config down.toml --timeout 100ms",
 	"strongroom health --client-config auditor.toml",
 	"strongroom health --client-config down.toml --timeout 100ms",
 	"strongroom account verify nobody --client-config verifier.toml",
