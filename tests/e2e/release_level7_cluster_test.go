@@ -61,6 +61,7 @@ func recordCluster(t *testing.T, r *rig.Rack) keptCluster {
 		command = append(command, "--keeper", name+"="+strings.TrimSpace(key))
 	}
 	rig.Check(t, r.ApproveCommand(t, command...))
+	limitCopies(t, r)
 	return keptCluster{Keepers: runKeepers(t, r)}
 }
 
@@ -255,9 +256,8 @@ func (o *oldCluster) checkRestoredRack() {
 
 	// A stop lasts without the restored node, and an undone stop stays undone beside it.
 	undoStop(t, rig.Unpack(t, o.file(stoppedArchive)))
-	resumed := rig.Unpack(t, o.file(resumedArchive))
-	addPeer(t, resumed, node)
-	rig.Open(t, firmwaresim.Config{Dir: resumed})
+	o.checkServesBeside(node, resumedArchive, "a restore, which doesn't stop this one")
+	o.checkUptime(node)
 
 	leaver := r.OperatorNamed(firmwaresim.Operators[2])
 	if _, err := r.RunAs(ctx, leaver, "", "operators", "list"); err == nil {
@@ -266,4 +266,16 @@ func (o *oldCluster) checkRestoredRack() {
 	setOperators(t, r, firmwaresim.Operators)
 	_, err = r.RunAs(ctx, leaver, "", "operators", "list")
 	rig.Check(t, err)
+}
+
+// checkServesBeside wants the node in an archive to hear of the restore, to log a refusal, and to serve.
+// It doesn't use rig.Open, which would rewrite the node's configuration without the peer.
+func (o *oldCluster) checkServesBeside(restored *firmwaresim.Chassis, archive, refusal string) {
+	dir := rig.Unpack(o.t, o.file(archive))
+	addPeer(o.t, dir, restored)
+
+	serve := rig.Start(o.t, "strongroom", "serve", "--config", filepath.Join(dir, "n1/strongroom.toml"))
+	serve.Await(refusal)
+	serve.Await("serving: api=")
+	serve.Stop()
 }

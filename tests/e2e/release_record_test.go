@@ -5,6 +5,7 @@ package e2e
 import (
 	"encoding/json"
 	"flag"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -13,16 +14,21 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-var record = flag.String("record", "", "write the data of this new `release` to testdata/release-RELEASE.tar.gz")
+const recordVariable = "STRONGROOM_RECORD" // passes -record to the process that rig.RunAt starts
+
+var record = flag.String("record", os.Getenv(recordVariable), "write the fixture of this new `release` to testdata")
 
 const phoneNumber = "+41791234567"
 
-// recordRelease writes the fixture that -record names.
+// recordRelease writes the fixture that -record names. It steps the clock, so it must run under rig.RunAt.
 func recordRelease(t *testing.T) {
+	rig.AdvanceClock(t, -clockError) // so that recordClockCorrection ends at the true time
 	dir := t.TempDir()
 	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
 	recordRestore(t, dir)
+	recordContinued(t, dir)
 	k := enrolEverything(t, r)
+	admitLastingClient(t, r)
 
 	ctx := rig.Deadline(t, 3*rig.Patience)
 	for _, tenant := range []string{k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant} {
@@ -42,6 +48,9 @@ func recordRelease(t *testing.T) {
 		_, err := r.RunAs(ctx, r.Rack.Operator(), "", append(command, filepath.Join(dir, file))...)
 		rig.Check(t, err)
 	}
+	_, err = r.RunAs(ctx, r.Rack.Operator(), "",
+		"backup", "make", filepath.Join(dir, incrementalFile), "--after", filepath.Join(dir, backupFile))
+	rig.Check(t, err)
 	k.Level7.Cluster.Recovery = passDrill(t, r)
 
 	raw, err := json.Marshal(k)
@@ -56,7 +65,8 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	x := r.Tenant(t, func(p *wire.Policy) {
 		p.BrowserDays, p.PasskeyRPID, p.PasskeyOrigins = 400, fixtureRPID, []string{fixtureOrigin}
 	})
-	level6 := enrolLevel6(t, x) // first, because its rotation would end the trust in a browser
+	clock := recordClockCorrection(t, x.Person())
+	level6 := enrolLevel6(t, x) // early, because its rotation would end the trust in a browser
 	p, older, backup, keysOnly := x.Person(), x.Person(), x.Person(), x.Person()
 	phone := p.Device()
 	p.Phone(phoneNumber)
@@ -83,7 +93,7 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	mustAccept(t, older.Verify(0, wire.Verification{RecoveryKey: secret(k.RecoveryKey)}))
 
 	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
-	k.Level7 = enrolLevel7(t, x, older)
+	k.Level7, k.Level8 = enrolLevel7(t, x, older), enrolLevel8(t, x, clock)
 
 	k.Credentials = map[string][]wire.Credential{}
 	for _, person := range []rig.Person{p, older, keysOnly} {

@@ -96,6 +96,7 @@ type kept struct {
 	Level5 *keptLevel5 // likewise
 	Level6 *keptLevel6 // likewise
 	Level7 *keptLevel7 // likewise
+	Level8 *keptLevel8 // likewise
 }
 
 // The files that a fixture has beside its rack.
@@ -110,7 +111,8 @@ const (
 // backup restores. Each fixture runs at its recorded time, so nothing in it has expired.
 func TestDataOfEachReleaseStarts(t *testing.T) {
 	if *record != "" {
-		recordRelease(t)
+		t.Setenv(recordVariable, *record)
+		rig.RunAt(t, time.Now().Format(time.RFC3339), func() { recordRelease(t) })
 		return
 	}
 
@@ -145,6 +147,7 @@ func checkRelease(t *testing.T, name string) {
 	o.checkLevel4()
 	o.checkLevel5()
 	o.checkLevel6()
+	o.checkLevel8()
 	o.checkExport()
 	o.checkBackup()
 	o.checkRestoredRack()
