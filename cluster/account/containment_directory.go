@@ -54,7 +54,7 @@ func (q *ReportDirectory) decide(policy Policy, prev *State, cmd *Command) Decis
 		news, next.Risk.SeenDisabled = append(news, "user disabled"), next.Time
 		decision.revokeAccess(policy, cmd, prev, eventDisabledUser, "")
 	}
-	if q.isNewPassword(prev, next.Time) {
+	if q.isNewPassword(next, next.Time) {
 		news = append(news, "password changed")
 		event := next.settlePasswordChange(policy, q.PasswordChanged, eventDirectoryPasswordChange)
 		decision.revokeAccess(policy, cmd, prev, event, "")

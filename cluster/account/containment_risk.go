@@ -8,7 +8,7 @@ import (
 // Risk is what an account remembers in order to tell the response to a break-in from a routine password change.
 type Risk struct {
 	// Settled is the time up to which password changes are dealt with. It starts when the account first has something
-	// that a change could end, so changes from before the upgrade end nothing. 0: it hasn't started.
+	// that a change could end, or at Blocked if that is earlier. Older changes end nothing. 0: it hasn't started.
 	Settled Time `cbor:"1,keyasint,omitempty"`
 	// Blocked is the time of the first suspension or disabling that no password change has followed yet.
 	Blocked Time `cbor:"2,keyasint,omitempty"`
@@ -62,6 +62,7 @@ func (s *State) noteRisk(event securityEvent) {
 	case eventDisabledUser:
 		s.Risk.Blocked = max(s.Time-disablingLookback, 1)
 	}
+	s.Risk.Settled = cmp.Or(s.Risk.Settled, s.Risk.Blocked) // the account may have been idle since the upgrade
 }
 
 // noteStolenAccess remembers which of the suspended credentials a theft report has removed. s is the new state.

@@ -100,6 +100,8 @@ func (w stockedWorld) play(events string) {
 		"change next week":     changedAgo(-7 * 24 * hour),
 		"portal change":        func() { w.want(Done, w.changePassword(ChangePassword{})) },
 
+		"disabling with a change": func() { report(ReportDirectory{Disabled: true, PasswordChanged: w.now - hour}) },
+
 		"loss":    func() { w.want(Done, w.lose("tablet", false)) },
 		"erasure": func() { w.want(Done, w.lose("tablet", true)) },
 		"theft": func() {
@@ -109,6 +111,7 @@ func (w stockedWorld) play(events string) {
 
 		"new app password": func() { w.want(Done, w.createAppPassword("mail", "another password")) },
 		"upgrade":          func() { w.policy.Level = LevelContainment },
+		"idle week":        func() { w.now += 7 * 24 * hour },
 		"clock correction": func() { w.setClocksBack(70 * hour) },
 	}
 	for name := range strings.SplitSeq(events, ", ") {
@@ -157,9 +160,13 @@ func TestEachEventEndsWhatItShouldAndNoMore(t *testing.T) {
 			"loss":                   "session app-password recovery",
 			"theft":                  "app-password recovery",
 
-			"suspension, upgrade, change":            paused + " recovery",
-			"upgrade, disabling, change an hour ago": paused,
-			"upgrade, suspension, change":            "",
+			"suspension, upgrade, change":             paused + " recovery",
+			"upgrade, disabling, change two days ago": paused,
+			"upgrade, suspension, change an hour ago": paused,
+			"upgrade, suspension, change":             "",
+
+			"upgrade, idle week, disabling, change an hour ago": "",
+			"upgrade, idle week, disabling with a change":       "",
 		},
 	} {
 		for events, want := range leftByEvents {
