@@ -4,6 +4,7 @@ package failpoint
 
 import (
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +15,9 @@ import (
 // STRONGROOM_FAILPOINT is name or name:n: the process kills itself with SIGKILL when it comes to that point for the n-th
 // time, 1 by default. @ and a path stand for what the file of that path says; it may come, change and go while the process
 // runs, so that a test can choose a node by what it has become, such as the leader.
+//
+// If the path is a folder, each file in it names a point, and kills only the first process that comes there. Nodes can
+// share the folder when a test can't know which of them a client will ask.
 var setting = os.Getenv("STRONGROOM_FAILPOINT")
 
 var armed struct {
@@ -61,20 +65,32 @@ func Hit(point string) {
 	if setting == "" {
 		return
 	}
+
+	armed.Lock()
+	defer armed.Unlock()
+	if claimSharedPoint(point) || isRequestedHit(point) {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		select {} // the signal is on its way
+	}
+}
+
+// claimSharedPoint reports whether this process is the first at a point in the shared folder.
+func claimSharedPoint(point string) bool {
+	folder, isPath := strings.CutPrefix(setting, "@")
+	return isPath && os.Remove(filepath.Join(folder, point)) == nil
+}
+
+// isRequestedHit counts a hit, and reports whether it is the one that was asked for. The caller locks armed.
+func isRequestedHit(point string) bool {
 	requested := requestedFailpoint()
 	name, times := parseFailpoint(requested)
 	if point != name {
-		return
+		return false
 	}
-	armed.Lock()
+
 	if armed.by != requested {
 		armed.by, armed.hits = requested, 0
 	}
 	armed.hits++
-	kill := armed.hits == times
-	armed.Unlock()
-	if kill {
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-		select {} // the signal is on its way
-	}
+	return armed.hits == times
 }
