@@ -16,6 +16,10 @@ import (
 // catchUpTimeout is how long a node looks for a quorum before it stops. Without one, it can accept no code meanwhile.
 const catchUpTimeout = 3 * time.Second
 
+// maxCatchUps is how often a node that hears a leader tries to catch up. A starting node doesn't serve meanwhile, and
+// may not be offered the notice again.
+const maxCatchUps = 5
+
 // errUndecided is the answer to a notice that the node can't judge yet. The sender offers it again.
 var errUndecided = errors.New("the old node is still checking whether its cluster was down")
 
@@ -87,8 +91,12 @@ func (g *Guard) stopIfReplaced(next *stop, act *machine.BeginEpoch) error {
 		return errUndecided
 	}
 	defer g.judging.Unlock()
-	hasQuorum := n.catchUp()
-	if n.ctx.Err() != nil || !hasQuorum && n.engine.HearsLeader() {
+	hasQuorum, isBehind := false, true
+	for try := 0; isBehind && try < maxCatchUps; try++ {
+		hasQuorum = n.catchUp()
+		isBehind = !hasQuorum && n.engine.HearsLeader()
+	}
+	if n.ctx.Err() != nil || isBehind {
 		return errUndecided
 	}
 
