@@ -96,7 +96,11 @@ func TestTheWrappingKeyChangesThoughProcessesDie(t *testing.T) {
 	dying(t, r, map[int]string{r.Follower(t): "key-asked"}, func() error { return r.RotateKey(rig.Deadline(t, rig.Patience)) })
 	rig.Check(t, ceremony("safe-made")())
 	rig.Check(t, ceremony("safe-wrapped")())
-	dying(t, r, map[int]string{1: "key-imported", 2: "key-held"}, ceremony("safe-resealed"))
+	importer, holder := 1, 2
+	if r.Leader(t) == importer { // its death could hide a commit from the holder, which would then miss its point
+		importer, holder = holder, importer
+	}
+	dying(t, r, map[int]string{importer: "key-imported", holder: "key-held"}, ceremony("safe-resealed"))
 	killFirstNodeAt(t, r, []string{"seeds-compared", "seeds-replaced"}, ceremony(""))
 	load.await(20)
 	if got := wrappingKey(t, r); got.Active != old+1 || got.Next != 0 || len(got.Old) != 1 {

@@ -1,9 +1,12 @@
 package journeys
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
@@ -157,7 +160,7 @@ func checkEachConnectorReportsADisabledUser(s *site.Site) {
 	} {
 		other := s.SignInWithCode("dana", u.App.NextCode())
 		s.Directory.Disable("dana")
-		see()
+		visitWithinReportTimeout(s, place, see)
 		s.Directory.Enable("dana")
 
 		if other.IsSignedIn() || u.HasSSOSession(site.ChatClient) {
@@ -165,6 +168,20 @@ func checkEachConnectorReportsADisabledUser(s *site.Site) {
 		}
 		u.SignInAgain(u.Authorise(site.ChatClient)).RequireTokens(site.ChatClient)
 	}
+}
+
+// visitWithinReportTimeout repeats a disabled user's visit only if it took so long that the connector may have dropped
+// its report. A connector leaves that to the next attempt.
+func visitWithinReportTimeout(s *site.Site, place string, visit func()) {
+	const reportTimeout = 2 * time.Second // as in Directory.ReportIfDisabled
+	rig.Eventually(s.T, func(context.Context) error {
+		began := time.Now()
+		visit()
+		if took := time.Since(began); took >= reportTimeout {
+			return fmt.Errorf("%s takes %v to reject a disabled user", place, took)
+		}
+		return nil
+	})
 }
 
 func checkSynchronisationReportsANewPassword(s *site.Site) {

@@ -164,8 +164,7 @@ func TestSignInsOutlastANewPasswordAndAFloodButNotTheAccount(t *testing.T) {
 	b.OpenPrompt("ann").GivesToken(site.OIDCClientID)
 
 	listAccepted := func(c *client.Client) (*wire.History, []wire.PastSignIn) {
-		history, err := c.GetHistory(t.Context(), "ann")
-		rig.Check(t, err)
+		history := awaitCompleteHistory(t, c, "ann")
 		return history, site.Filter(history.SignIns, func(x wire.PastSignIn) bool { return x.Result == "admitted" })
 	}
 	_, before := listAccepted(s.Frontend)
@@ -198,6 +197,19 @@ func TestSignInsOutlastANewPasswordAndAFloodButNotTheAccount(t *testing.T) {
 	rig.Check(t, err)
 	s.Clock.Advance(2 * site.Day)
 	rig.Eventually(t, func(context.Context) error { return checkHistoryIsErased(s) })
+}
+
+// awaitCompleteHistory asks again only if the node has given up its search, which it does after two seconds.
+func awaitCompleteHistory(t *testing.T, c *client.Client, login string) (history *wire.History) {
+	t.Helper()
+	rig.Eventually(t, func(ctx context.Context) (err error) {
+		history, err = c.GetHistory(ctx, login)
+		if rig.Check(t, err); history.Incomplete {
+			return fmt.Errorf("the history of %s is incomplete", login)
+		}
+		return nil
+	})
+	return history
 }
 
 // floodWithBackupCode fills ann's log with more failures than a node reads. No lockout limits wrong backup codes.

@@ -218,6 +218,7 @@ func TestOldNodesStopAfterARestoreOnNewMachines(t *testing.T) {
 	code := x.awaitCode(restore)
 	powerOn(x.old...)
 	x.expectServing(x.old[0])
+	x.awaitReady(x.old[1]) // the refusal must name it, and n1 can serve without it
 	signer := x.bob.run("", "cluster", "connect", "--yes", code)
 	restore.fails(saysRunning + "n1, n2")
 	signer.stop(syscall.SIGINT)

@@ -134,15 +134,44 @@ func TestNoticeWithoutEveryProofStopsNobody(t *testing.T) {
 	}
 }
 
+// awaitRecordedUptime waits until each node has a timestamp of the present term, which ends any earlier outage.
+func awaitRecordedUptime(t *testing.T, r *rig.Rack) (uptime machine.Uptime) {
+	t.Helper()
+	for _, c := range r.Chassis {
+		rig.Eventually(t, func(ctx context.Context) error {
+			uptime = must(decodeRecordFile(must(os.ReadFile(filepath.Join(c.DataDir(), recordFile))))).Standing.Uptime
+			seen, err := r.Cluster(ctx, c)
+			if err == nil && uptime.Term != seen.Term {
+				err = fmt.Errorf("%s has a timestamp of term %d, want %d", c.ID(), uptime.Term, seen.Term)
+			}
+			return err
+		})
+	}
+	return uptime
+}
+
+// awaitTimestampAfter waits until a node's disk has a timestamp after a time. No status shows that, so it offers a
+// restore that had exactly a day of uptime behind it at that time.
+func awaitTimestampAfter(t *testing.T, r *rig.Rack, c *firmwaresim.Chassis, at account.Time, outages []machine.Outage) {
+	t.Helper()
+	for _, outage := range outages {
+		at -= outage.To - outage.From
+	}
+	probe, _ := makeNotice(t, r, func(d *noticeDraft) { d.act.Off = at - machine.MaxUptimeAfterRestore })
+	expectRefusal(t, c, probe, "more than a day")
+}
+
 func TestPracticeRestoreStopsNoIdleNode(t *testing.T) {
 	r := rig.Power(t)
+	outages := awaitRecordedUptime(t, r).Outages
 	ctx, leader := rig.Deadline(t, 3*rig.Patience), r.Leader(t)
 	absent, follower := r.Chassis[(leader+1)%3], r.Chassis[(leader+2)%3]
 	rig.Check(t, absent.PowerOff())
 
 	// The restore is newer than the last timestamp, so the leader commits another.
-	notice, _ := makeNotice(t, r, func(*noticeDraft) {})
 	applied := must(r.Cluster(ctx, r.Chassis[leader])).Applied
+	var restoredAt account.Time
+	notice, _ := makeNotice(t, r, func(d *noticeDraft) { restoredAt = d.act.Off })
 	expectRefusal(t, follower, notice, "was running")
 	rig.Eventually(t, func(ctx context.Context) error {
 		expectRefusal(t, r.Chassis[leader], notice, "was running")
@@ -152,6 +181,7 @@ func TestPracticeRestoreStopsNoIdleNode(t *testing.T) {
 		}
 		return err
 	})
+	awaitTimestampAfter(t, r, r.Chassis[leader], restoredAt, outages) // other commands raise Applied too
 
 	rig.Check(t, errors.Join(absent.PowerOn(ctx), absent.AwaitReady(ctx)))
 	expectRefusal(t, absent, notice, "was running")
