@@ -91,11 +91,7 @@ func (g *Guard) stopIfReplaced(next *stop, act *machine.BeginEpoch) error {
 		return errUndecided
 	}
 	defer g.judging.Unlock()
-	hasQuorum, isBehind := false, true
-	for try := 0; isBehind && try < maxCatchUps; try++ {
-		hasQuorum = n.catchUp()
-		isBehind = !hasQuorum && n.engine.HearsLeader()
-	}
+	hasQuorum, isBehind := retryCatchUp(n.catchUp, n.engine.HearsLeader)
 	if n.ctx.Err() != nil || isBehind {
 		return errUndecided
 	}
@@ -114,6 +110,19 @@ func (g *Guard) stopIfReplaced(next *stop, act *machine.BeginEpoch) error {
 
 	g.stopNode(next)
 	return nil
+}
+
+// retryCatchUp repeats catchUp while a leader is heard. A node that is still behind it then can't judge a notice.
+func retryCatchUp(catchUp, hearsLeader func() bool) (hasQuorum, isBehind bool) {
+	for range maxCatchUps {
+		if catchUp() {
+			return true, false
+		}
+		if !hearsLeader() {
+			return false, false
+		}
+	}
+	return false, true
 }
 
 // catchUp tries to bring the node's state up to date, and reports whether a quorum has confirmed that it is.
