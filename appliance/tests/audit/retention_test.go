@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
@@ -51,8 +52,24 @@ func (q keptQuarter) approveKeepers(names ...string) {
 
 func (q keptQuarter) keep(name string, wantCode int) string {
 	q.t.Helper()
+	q.awaitUnlockedFolder(name)
 	return q.run(name, wantCode, "audit", "keep", "--names",
 		"--dir", q.path(name+"-copy"), "--key", q.path(name+".key"), "--policy", q.path("log.policy"))
+}
+
+// awaitUnlockedFolder waits for the lock of a keeper's previous run. Keepers run in the tests' process, so a child that
+// a parallel test has forked holds that lock until its exec.
+func (q keptQuarter) awaitUnlockedFolder(keeper string) {
+	q.t.Helper()
+	lock, err := os.Open(q.path(keeper + "-copy/.lock"))
+	if os.IsNotExist(err) {
+		return
+	}
+	rig.Check(q.t, err)
+	defer lock.Close()
+
+	rig.Eventually(q.t, func(context.Context) error { return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
+	rig.Check(q.t, unix.Flock(int(lock.Fd()), unix.LOCK_UN)) // unlike Close, it also unlocks the children's copies
 }
 
 func (q keptQuarter) listFiles(pattern string) []string {
