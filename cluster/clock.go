@@ -19,6 +19,10 @@ const (
 	maxClockBehindLog = time.Minute
 	// watchClockEvery is how often a node looks for steps of its clock, and for a confirmation.
 	watchClockEvery = 500 * time.Millisecond
+	// maxClockReadGap is how far apart the readings of two clocks may be to count as simultaneous.
+	maxClockReadGap = 10 * time.Millisecond
+	// maxClockReads is how often readClocks tries.
+	maxClockReads = 3
 )
 
 // ErrClock is in each error of ClockError.
@@ -42,6 +46,19 @@ func (c *steadyClock) isRecentlyConfirmed() bool {
 	return sinceBoot() < time.Duration(c.confirmedUntil.Load())
 }
 
+// readClocks returns the wall clock and sinceBoot as of one moment. A busy machine can pause the process between the
+// two readings, which would look like a step of the wall clock.
+func readClocks(wallClock func() time.Time) (wall time.Time, uptime time.Duration) {
+	for range maxClockReads {
+		began := time.Now()
+		wall, uptime = wallClock().Round(0), sinceBoot()
+		if time.Since(began) <= maxClockReadGap {
+			break
+		}
+	}
+	return wall, uptime
+}
+
 // unadjustedTime is the wall clock at the node's start, plus the time that has passed since. No step of the wall clock changes
 // it.
 func (r *Raft) unadjustedTime() time.Time { return r.atBoot.Add(sinceBoot()) }
@@ -53,7 +70,10 @@ func (r *Raft) steadyTime() time.Time { return r.unadjustedTime().Add(r.clockAdj
 func (r *Raft) clockAdjustment() time.Duration { return time.Duration(r.clock.adjustment.Load()) }
 
 // wallClockLead is how far the wall clock is ahead of the steady one.
-func (r *Raft) wallClockLead() time.Duration { return r.cfg.Clock().Round(0).Sub(r.steadyTime()) }
+func (r *Raft) wallClockLead() time.Duration {
+	wall, uptime := readClocks(r.cfg.Clock)
+	return wall.Sub(r.atBoot.Add(uptime + r.clockAdjustment()))
+}
 
 var processStart = time.Now()
 
@@ -159,8 +179,8 @@ type clockComparison struct {
 
 func (r *Raft) compareClocks() clockComparison {
 	all, now, adjustment := r.latestConfiguration().Servers, time.Now(), r.clockAdjustment()
-	wallTime := r.cfg.Clock().Round(0)
-	c := clockComparison{at: r.unadjustedTime().Add(adjustment)}
+	wallTime, uptime := readClocks(r.cfg.Clock)
+	c := clockComparison{at: r.atBoot.Add(uptime + adjustment)}
 	c.own = wallTime.Sub(c.at)
 
 	steady, wall := make([]time.Duration, 1, maxMembers), append(make([]time.Duration, 0, maxMembers), c.own)

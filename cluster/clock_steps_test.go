@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -80,5 +81,24 @@ func TestStepsOfAnOrdinaryYearAreAllFollowed(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestPauseBetweenClockReadingsIsNoStep(t *testing.T) {
+	for _, step := range []time.Duration{0, -time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			pause := 2 * time.Second
+			node := &Raft{atBoot: time.Now().Round(0).Add(-sinceBoot())}
+			node.cfg.Clock = func() time.Time {
+				reading := time.Now().Add(step)
+				<-time.After(pause)
+				pause = 0
+				return reading
+			}
+
+			if seen := node.wallClockLead(); seen != step {
+				t.Errorf("the clock was stepped by %v, but the node sees %v", step, seen)
+			}
+		})
 	}
 }

@@ -285,8 +285,8 @@ func (r *Raft) pingMember(m Member) {
 	a := peer.Address(m.ID, m.Address)
 	ctx, cancel := context.WithTimeout(r.life, r.cfg.rpcTimeout())
 	defer cancel()
+	began := time.Now() // read first, so that a pause of this process counts as a slow answer
 	before := r.unadjustedTime()
-	began := time.Now()
 	r.watch.mu.Lock()
 	unknown, err := cbor.Marshal(r.watch.reports[m.ID].unknown)
 	r.watch.mu.Unlock()

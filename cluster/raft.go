@@ -104,9 +104,8 @@ func openInPhase(ctx context.Context, cfg Config, doing string, p nodePhase) (r 
 
 // startNode starts the node whose file is id.
 func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
-	r := &Raft{
-		cfg: cfg, id: id, queue: make(chan *proposal, queueLength), atBoot: cfg.Clock().Round(0).Add(-sinceBoot()),
-	}
+	wall, uptime := readClocks(cfg.Clock)
+	r := &Raft{cfg: cfg, id: id, queue: make(chan *proposal, queueLength), atBoot: wall.Add(-uptime)}
 	r.life, r.endLife = context.WithCancel(context.Background())
 	r.stopping = r.life.Done()
 	r.leadership.Store(r.newLeadership("", time.Time{}))
