@@ -69,7 +69,7 @@ func (s Suite) testLostSessionsUnderLoad(t *testing.T) {
 	for range 10 {
 		c.waitForCalls(t, 100)
 		c.between.Lock()
-		w.CutSessions(t, w.Backend)
+		w.cutBetweenChecks(t, w.CutSessions)
 		c.between.Unlock()
 	}
 	c.waitForCalls(t, 100)

@@ -138,6 +138,16 @@ func (s Suite) testRemoval(t *testing.T) {
 	w.changes.awaitStatuses(t, hsm.Ready, hsm.Gone, hsm.Ready, hsm.Gone, hsm.Ready)
 }
 
+// cutBetweenChecks ends sessions while no health check works in one. SoftHSM could crash otherwise, and a check that
+// loses two sessions in a row rightly takes the module out of service.
+func (w *populatedModule) cutBetweenChecks(t *testing.T, cut func(testing.TB, hsm.Backend)) {
+	t.Helper()
+	fatalIfError(t, w.Unwatched(func() error {
+		cut(t, w.Backend)
+		return nil
+	}))
+}
+
 // testLostSessions checks that callers don't notice when sessions die. Every call is tried once more, in a new session
 // with new handles.
 func (s Suite) testLostSessions(t *testing.T) {
@@ -145,7 +155,7 @@ func (s Suite) testLostSessions(t *testing.T) {
 	w := s.newPopulatedModule(t, r, r.Open(t))
 	before := w.State()
 	for range 3 {
-		w.CutSessions(t, w.Backend)
+		w.cutBetweenChecks(t, w.CutSessions)
 		fatalIfError(t, w.checkAllKeysWork(t))
 	}
 	after := w.State()
@@ -163,7 +173,7 @@ func (s Suite) testLostLogin(t *testing.T) {
 	r := s.NewRig(t)
 	w := s.newPopulatedModule(t, r, r.Open(t))
 	for range 2 {
-		w.CutLogin(t, w.Backend)
+		w.cutBetweenChecks(t, w.CutLogin)
 		waitUntil(t, backWithin, "all works again", func() bool {
 			err := w.checkAllKeysWork(t)
 			if err != nil && !errors.Is(err, hsm.ErrGone) {
