@@ -129,7 +129,7 @@ func (n *failingNode) testFailingCall(t *testing.T, kind string) {
 
 // namesCause reports whether a reason names the injected error, or one that follows from a failed clean-up call.
 func (n *failingNode) namesCause(reason string) bool {
-	return strings.Contains(reason, n.ErrorName) ||
+	return strings.Contains(reason, n.ErrorName) || strings.Contains(reason, hsm.ErrFull.Error()) ||
 		strings.Contains(reason, "TPM_RC_OBJECT_MEMORY") || strings.Contains(reason, "CKR_OPERATION_ACTIVE")
 }
 
