@@ -45,6 +45,10 @@ func (r *Raft) WaitApplied(ctx context.Context, position uint64) error {
 // Sync implements Engine: the ReadIndex of the Raft thesis, Section 6.4. The clock plays no part in it, because a node that
 // was paused does not know how long.
 func (r *Raft) Sync(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("synchronising with the leader: %w: %v", ErrNoEffect, err)
+	}
+
 	ctx, cancel := r.withDefaultTimeout(ctx)
 	defer cancel()
 	for {
