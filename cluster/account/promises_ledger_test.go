@@ -238,6 +238,20 @@ func (b *book) note(x *deed) {
 	if x.bindsAnew() {
 		clear(b.verified)
 	}
+	maps.DeleteFunc(b.verified, func(id string, _ Time) bool { return x.removesFactorOf(id) })
+}
+
+// removesFactorOf reports whether the command ends a verified sign-in by removing the credential that proved it.
+// A password change spares the sign-in that authorises it.
+func (x *deed) removesFactorOf(id string) bool {
+	signIn := x.before.SignIn(id)
+	isSpared := x.c.ChangePassword != nil && x.c.ChangePassword.SignIn == id
+	if signIn == nil || isSpared || x.policy.Level < levelProofsEndForGood {
+		return false
+	}
+
+	_, removed := x.trustNamed()
+	return slices.Contains(removed, signIn.Prover())
 }
 
 // trimmed is strings.CutPrefix for what has more than the prefix.

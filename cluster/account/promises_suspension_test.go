@@ -96,8 +96,8 @@ func (x *deed) unsuspended() string {
 	if !maps.Equal(is, then) {
 		return fmt.Sprintf("suspended are %v, must be %v", is, then)
 	}
-	// Any command can drop an expired seed with its suspension. That lifts nothing.
-	if q := x.c.Suspend; q == nil || !x.done() || then[q.Credential] == x.book.suspended[q.Credential] {
+	// The request decides who must be told, not the result: any command can drop an expired seed with its suspension.
+	if q := x.c.Suspend; q == nil || !x.done() || q.Lift != x.book.suspended[q.Credential] {
 		return ""
 	}
 	return x.untold(func(n *Notice) bool {
