@@ -213,7 +213,7 @@ var errCertificateChanged = errors.New("the node has changed its TLS certificate
 func (o *Operator) askNode(ctx context.Context, address string) nodeAnswer {
 	a := nodeAnswer{address: address}
 	var chain atomic.Pointer[[]*x509.Certificate]
-	c, err := client.New(client.Config{Nodes: []string{address}, Timeout: questionTimeout / 2, TLS: &tls.Config{
+	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*o.Session}, InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if !chain.CompareAndSwap(nil, &s.PeerCertificates) && !slices.EqualFunc(*chain.Load(), s.PeerCertificates, (*x509.Certificate).Equal) {
@@ -221,7 +221,12 @@ func (o *Operator) askNode(ctx context.Context, address string) nodeAnswer {
 			}
 			return nil
 		},
-	}})
+	}
+
+	// There is no other node to leave time for, and each new handshake would add to the work of a slow module.
+	c, err := client.New(client.Config{
+		Nodes: []string{address}, TLS: config, Timeout: questionTimeout, AttemptTimeout: questionTimeout,
+	})
 	if err != nil {
 		a.err = err
 		return a

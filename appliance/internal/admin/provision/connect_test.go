@@ -5,10 +5,15 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -88,5 +93,27 @@ func TestRunningNodeThatContradictsTheCodeIsNoticed(t *testing.T) {
 		if err := c.addAnswer(second, code); (err == nil) != (x.want == "") || err != nil && !strings.Contains(err.Error(), x.want) {
 			t.Errorf("a lie about %s: %v, want %q", name, err, x.want)
 		}
+	}
+}
+
+// A node's module signs each TLS handshake. A slow TPM can take seconds for that while several operators connect.
+func TestNodeWithASlowHandshakeIsReached(t *testing.T) {
+	t.Parallel()
+	const signingTime = 2 * time.Second
+
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(wire.Cluster{Node: "n1", Nodes: []wire.Node{{ID: "n1", Voter: true}}})
+	}))
+	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		<-time.After(signingTime)
+		return nil, nil
+	}}
+	server.StartTLS()
+	defer server.Close()
+
+	operator := &Operator{Session: &tls.Certificate{}}
+	if answer := operator.askNode(t.Context(), server.Listener.Addr().String()); answer.err != nil {
+		t.Fatal(answer.err)
 	}
 }
