@@ -3,7 +3,7 @@
 import { drawRandom } from "./bytes.js";
 import { createKey, openKey, rewrapKey } from "./key.js";
 import { createLock, openLock } from "./lock.js";
-import { readValue, writeValue } from "./storage.js";
+import { readValue, updateValue, writeValue } from "./storage.js";
 
 /** @import { Bytes } from "./bytes.js" */
 /** @import { Key, WrappedKey } from "./key.js" */
@@ -64,10 +64,14 @@ async function store(next) {
   stored = next;
 }
 
-/** @param {Partial<Device>} changes */
+/**
+ * Applies changes to the device as it is stored now, because another window may have locked or erased it.
+ * @param {Partial<Device>} changes
+ */
 export async function updateDevice(changes) {
-  const device = await loadDevice(); // another window may have locked or erased it
-  if (device) await store({ device: { ...device, ...changes } });
+  /** @param {typeof stored} current */
+  const applyChanges = (current = {}) => (current.device ? { device: { ...current.device, ...changes } } : current);
+  stored = await updateValue(storedName, applyChanges);
 }
 
 /** Makes the key of a new device, and stores nothing. @param {LockNames} [lockNames] Absent: no lock. @returns {Promise<{keyStore: KeyStore, key: Key}>} */

@@ -18,7 +18,7 @@ function openDatabase() {
 /**
  * Opens the database anew each time, because Safari drops the connection of an app that was in the background.
  * @param {IDBTransactionMode} mode
- * @param {(store: IDBObjectStore) => IDBRequest} ask
+ * @param {(store: IDBObjectStore) => {result: unknown}} ask Its result is read after the commit.
  * @returns {Promise<any>}
  */
 async function runTransaction(mode, ask) {
@@ -47,6 +47,25 @@ export function readValue(name) {
 /** @param {string} name @param {unknown} value */
 export async function writeValue(name, value) {
   await runTransaction("readwrite", (store) => store.put(value, name));
+}
+
+/**
+ * Changes a value in one transaction, so that no change from this or another window is lost. Returns the new value.
+ * @template Value
+ * @param {string} name
+ * @param {(value: Value | undefined) => Value} change
+ * @returns {Promise<Value>}
+ */
+export function updateValue(name, change) {
+  return runTransaction("readwrite", (store) => {
+    const reading = store.get(name);
+    const updated = { result: /** @type {Value | undefined} */ (undefined) };
+    reading.onsuccess = () => {
+      updated.result = change(reading.result);
+      store.put(updated.result, name);
+    };
+    return updated;
+  });
 }
 
 /** Asks the browser not to erase the values when its disk is full. Chrome agrees once the app is installed, or may notify. */
