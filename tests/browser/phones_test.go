@@ -46,10 +46,11 @@ func TestTextAndCall(t *testing.T) {
 	enter(mac, spoken)
 	mac.see("h1", "Hello")
 
-	// Another person's number is confirmed by a call, renamed, and offered first.
+	// Another person's number is confirmed by a call, renamed, and offered first. The visitor's own number is a
+	// random one in the US, so this one is British.
 	mac.click("#to-account")
 	mac.click("#add-number summary")
-	mac.fill("#number", "+1 (415) 555-0133")
+	mac.fill("#number", "+44 (20) 7946-0133")
 	mac.fill("#phone-name", "Mum")
 	mac.send("#add-number button[value=voice]")
 	messages.click("button.main")
