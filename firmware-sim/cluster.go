@@ -387,7 +387,7 @@ func (r *Rack) Cluster(ctx context.Context, c *Chassis) (*wire.Cluster, error) {
 // waits for an election as long as ctx lasts.
 func (r *Rack) Leader(ctx context.Context) (*Chassis, error) {
 	var leader *Chassis
-	err := poll(ctx, neverFatal, func(ctx context.Context) error {
+	err := poll(ctx, neverFatal, func(context.Context) error {
 		leader = nil
 		var term uint64
 		var errs []error
@@ -396,7 +396,7 @@ func (r *Rack) Leader(ctx context.Context) (*Chassis, error) {
 				errs = append(errs, fmt.Errorf("%s is %s", c.ID(), power))
 				continue
 			}
-			one, cancel := context.WithTimeout(ctx, time.Second)
+			one, cancel := context.WithTimeout(ctx, probeTimeout) // for each node, not for the round
 			seen, err := r.Cluster(one, c)
 			cancel()
 			if err != nil {
