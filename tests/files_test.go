@@ -36,6 +36,7 @@ var fileOpeners = map[string]struct {
 	"appliance/internal/node/bootstrap/join.go":             {1, ownFile},
 	"appliance/internal/admin/bulk/fileimport_input.go":     {2, isReader},
 	"appliance/internal/admin/bulk/journal.go":              {2, ownFile},
+	"appliance/internal/admin/company/service.go":           {1, ownFile},
 	"appliance/internal/admin/keeper/lock.go":               {1, ownFile},
 	"appliance/internal/admin/keeper/names.go":              {1, ownFile},
 	"appliance/internal/cli/audit_compare.go":               {2, isReader},

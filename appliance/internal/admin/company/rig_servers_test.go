@@ -183,7 +183,7 @@ func (s *site) deliver(at server, ctx context.Context, sent *request) (answer re
 	q.Folder = s.pathOf(at, "")
 	units := unitManager{
 		runCommand:   func(_ context.Context, words ...string) (string, error) { return s.runUnit(at, &q, words[0]) },
-		awaitService: func(*installation, context.Context) error { return nil },
+		awaitService: func(*installation, context.Context, []string) error { return nil },
 	}
 
 	rig.Check(s.t, json.Unmarshal([]byte(formatValue(answerRequest(ctx, &q, units))), &answer))

@@ -1,17 +1,16 @@
 package company
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
-
-	"strongroom.internal/appliance/internal/base/textfile"
 )
 
 // serviceState is that of a connector's unit in systemd.
@@ -30,7 +29,7 @@ const (
 	systemctlTimeout = 2 * time.Minute
 	// startTimeout bounds the time until a connector listens.
 	startTimeout = 30 * time.Second
-	// settleTime is for how long it must then stay up. Otherwise, another program on its port would pass for it.
+	// settleTime is for how long it must then stay up.
 	settleTime   = time.Second
 	pollInterval = 250 * time.Millisecond
 )
@@ -39,8 +38,8 @@ const (
 type unitManager struct {
 	// runCommand takes the arguments of systemctl, and returns its output.
 	runCommand func(ctx context.Context, arguments ...string) (string, error)
-	// awaitService returns when a connector that was just started serves.
-	awaitService func(*installation, context.Context) error
+	// awaitService returns when a connector that was just started serves. It gets the sockets that its port had before.
+	awaitService func(*installation, context.Context, []string) error
 }
 
 var systemd = unitManager{runCommand: runSystemctl, awaitService: (*installation).awaitListening}
@@ -79,12 +78,13 @@ func (x *installation) findServiceState(ctx context.Context) (serviceState, erro
 
 // startService starts or restarts the connector, and returns when it serves.
 func (x *installation) startService(ctx context.Context) error {
+	former, _ := x.listSockets()
 	for _, verb := range []string{"enable", "restart"} {
 		if _, err := x.units.runCommand(ctx, verb, x.unit()); err != nil {
 			return err
 		}
 	}
-	return x.units.awaitService(x, ctx)
+	return x.units.awaitService(x, ctx, former)
 }
 
 // stopService also keeps the connector from starting at the next boot.
@@ -95,7 +95,7 @@ func (x *installation) stopService(ctx context.Context, service serviceState) (e
 	return err
 }
 
-func (x *installation) awaitListening(ctx context.Context) error {
+func (x *installation) awaitListening(ctx context.Context, former []string) error {
 	for began, downAt := time.Now(), time.Now(); time.Since(began) < startTimeout; time.Sleep(pollInterval) {
 		state, err := x.findServiceState(ctx)
 		switch {
@@ -103,7 +103,7 @@ func (x *installation) awaitListening(ctx context.Context) error {
 			return err
 		case state != serviceRunning:
 			return fmt.Errorf("the service has ended; `journalctl -u %s` on its server says why", x.unit())
-		case !x.isListening():
+		case !x.isListening(former):
 			downAt = time.Now()
 		case time.Since(downAt) >= settleTime:
 			return nil
@@ -112,28 +112,45 @@ func (x *installation) awaitListening(ctx context.Context) error {
 	return fmt.Errorf("the service doesn't listen after %v; `journalctl -u %s` on its server says why", startTimeout, x.unit())
 }
 
-// isListening is true for a connector without an address.
-func (x *installation) isListening() bool {
-	address, err := netip.ParseAddrPort(stringAt(x.settings, "listen"))
-	if err != nil {
-		return true
-	}
-	if x.part == radiusPart {
-		return isUDPPortOpen(address.Port())
-	}
-	conn, err := net.DialTimeout("tcp", address.String(), dialTimeout)
-	return err == nil && conn.Close() == nil
+// isListening says whether the connector's port has a new socket. A former one is another program's, since the restart
+// has closed the connector's own. It is true for a connector without an address.
+func (x *installation) isListening(former []string) bool {
+	sockets, hasAddress := x.listSockets()
+	isNew := func(inode string) bool { return !slices.Contains(former, inode) }
+	return !hasAddress || slices.ContainsFunc(sockets, isNew)
 }
 
-// isUDPPortOpen reads the kernel's lists, because RADIUS would log a probe as a malformed request.
-func isUDPPortOpen(port uint16) bool {
-	for _, path := range []string{"/proc/net/udp", "/proc/net/udp6"} {
-		sockets, _ := textfile.ReadBytes(path, maxMessage) // a kernel without IPv6 lacks the second
-		if strings.Contains(string(sockets), fmt.Sprintf(":%04X 00000000", port)) {
-			return true
+// listSockets returns the inodes of the sockets that listen on the connector's port.
+func (x *installation) listSockets() (inodes []string, hasAddress bool) {
+	address, err := netip.ParseAddrPort(stringAt(x.settings, "listen"))
+	if err != nil {
+		return nil, false
+	}
+
+	path := "/proc/net/tcp"
+	if x.part == radiusPart {
+		path = "/proc/net/udp"
+	}
+	return append(readListeners(path, address.Port()), readListeners(path+"6", address.Port())...), true
+}
+
+// readListeners returns the inodes of a port's sockets without a peer, from a list in the format of proc_net(5).
+func readListeners(path string, port uint16) (inodes []string) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil // a kernel without IPv6 lacks its lists
+	}
+	defer file.Close()
+
+	const local, remote, inode = 1, 2, 9 // columns
+	suffix := fmt.Sprintf(":%04X", port)
+	for lines := bufio.NewScanner(file); lines.Scan(); {
+		row := strings.Fields(lines.Text())
+		if len(row) > inode && strings.HasSuffix(row[local], suffix) && strings.HasSuffix(row[remote], ":0000") {
+			inodes = append(inodes, row[inode])
 		}
 	}
-	return false
+	return inodes
 }
 
 // rollBack puts the former files back, and has the service run with them. One that was paused stays so.
