@@ -1,6 +1,7 @@
 package journeys
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -125,6 +126,30 @@ func TestDirectoryDecidesEachWayIn(t *testing.T) {
 			if opened := ways[way](); opened != row.opens(way) {
 				t.Errorf("%s, by %s: gets in is %t", row.login, way, opened)
 			}
+		}
+	}
+}
+
+// The first connector that sees a disabled user reports them, and that closes the other ways too. So each way gets a
+// leaver of its own, whom no other way has seen.
+func TestEachWayInRejectsALeaverByItself(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, site.Config{Company: true})
+	lemonLDAP := s.StartLemonLDAP(s.LDAPTable())
+	bystander := hireEmployee(s, "bystander")
+
+	for i, way := range slices.Sorted(maps.Keys(bystander.prepareWaysIn(lemonLDAP))) {
+		// Each new code advances the node's clock, so one session wouldn't last through all rounds.
+		bystandersSession := s.SignInWithCode(bystander.login, bystander.app.NextCode())
+		leaver := hireEmployee(s, fmt.Sprint("leaver", i))
+		leaversWays := leaver.prepareWaysIn(lemonLDAP)
+		s.Directory.Disable(leaver.login)
+
+		if leaversWays[way]() {
+			t.Errorf("a leaver gets in by %s", way)
+		}
+		if !bystandersSession.IsSignedIn() {
+			t.Errorf("a bystander's session has ended after a leaver tried %s", way)
 		}
 	}
 }

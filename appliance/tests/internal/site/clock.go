@@ -15,8 +15,8 @@ import (
 
 // Clock is the node's clock. It runs with that of the machine, and a test can advance it.
 //
-// Connectors read the machine's clock. So whatever only the portal times doesn't expire by Advance: a session, an
-// authorisation code, and the limits on wrong passwords.
+// Connectors read the machine's clock. So whatever only the portal times doesn't expire by Advance: an
+// authorisation code, and the limits on wrong passwords. A session does, because the cluster holds it.
 type Clock struct {
 	mu    sync.Mutex // guards jumps
 	jumps []jump
