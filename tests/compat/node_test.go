@@ -18,7 +18,7 @@ import (
 var otherRoutes = []string{
 	"api GET /docs", "api GET /openapi.json", "api GET /metrics", "api GET /livez", "api GET /readyz", "api GET /v1/log",
 	"api GET /v1/log/{tree}/checkpoint", "api GET /v1/log/{tree}/tile/0/000.p/{size}", "api GET /v1/log/{tree}/tile/entries/000.p/{size}",
-	"api DELETE /v1/log",
+	"api DELETE /v1/log", "api GET /openapi-front-end.json",
 	"monitoring GET /metrics", "monitoring GET /livez", "monitoring GET /readyz",
 	"public GET /log", "public OPTIONS /log", "public GET /log/{tree}/checkpoint", "public OPTIONS /log/{tree}/checkpoint",
 	"public GET /log/{tree}/tile/0/000.p/{size}", "public GET /log/{tree}/tile/entries/000.p/{size}",
