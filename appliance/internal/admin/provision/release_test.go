@@ -21,7 +21,8 @@ import (
 
 // tpmFixtures pins each archive in testdata by its SHA-256. A release adds a line, and no line ever changes.
 var tpmFixtures = map[string]string{
-	"tpm-1.9.0.tar.gz": "ddc1d9e99881c4f3a796bb747bace2e3ec861995e9b67b7e4974e70ec564730f",
+	"tpm-1.9.0.tar.gz":  "ddc1d9e99881c4f3a796bb747bace2e3ec861995e9b67b7e4974e70ec564730f",
+	"tpm-1.10.0.tar.gz": "0525686ece10ebd3f3eddb73ea93ff4eac2b64cc8efb71b5dc58f8f39a34bb10",
 }
 
 // Each fixture is recorded under a shifted clock, because only old entries of the log can be deleted.
