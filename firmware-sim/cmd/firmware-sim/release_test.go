@@ -20,11 +20,12 @@ import (
 
 // recordedAt has the time at which each folder runs: shortly after it was written.
 var recordedAt = map[string]string{
-	"run-1.5.0.tar.gz": "2026-12-26T16:55:00Z",
-	"run-1.6.0.tar.gz": "2026-12-26T16:55:00Z",
-	"run-1.7.0.tar.gz": "2026-12-27T09:05:00Z",
-	"run-1.8.0.tar.gz": "2026-12-29T06:39:00Z",
-	"run-1.9.0.tar.gz": "2026-12-31T11:59:00Z",
+	"run-1.5.0.tar.gz":  "2026-12-26T16:55:00Z",
+	"run-1.6.0.tar.gz":  "2026-12-26T16:55:00Z",
+	"run-1.7.0.tar.gz":  "2026-12-27T09:05:00Z",
+	"run-1.8.0.tar.gz":  "2026-12-29T06:39:00Z",
+	"run-1.9.0.tar.gz":  "2026-12-31T11:59:00Z",
+	"run-1.10.0.tar.gz": "2027-01-04T09:48:00Z",
 }
 
 // programsVariable names the folder of the programs for the processes of rig.RunAt, which would build them again.
