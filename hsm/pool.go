@@ -95,6 +95,8 @@ type Pool struct {
 	watchLock   chan struct{} // full during a ping, a recovery, or Unwatched
 	isUnwatched atomic.Bool
 
+	checkRequests chan chan struct{} // from CheckNow; the watcher closes each when its check is over
+
 	stop      context.CancelFunc
 	done      chan struct{}
 	closeOnce func() error
@@ -138,6 +140,7 @@ func NewPool(b Backend, c PoolConfig) *Pool {
 	p := &Pool{
 		backend: b, config: c, slots: make(chan *sessionSlot, c.Sessions), down: make(chan struct{}),
 		state: State{Status: Starting, Since: time.Now()}, done: make(chan struct{}), watchLock: make(chan struct{}, 1),
+		checkRequests: make(chan chan struct{}),
 	}
 	p.meter = new(activity.Meter)
 	if metered, ok := b.(meteredBackend); ok {

@@ -53,9 +53,30 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		case <-down:
 			continue
+		case done := <-w.pool.checkRequests:
+			w.pingOrRecover(ctx)
+			close(done)
 		case <-time.After(wait):
+			w.pingOrRecover(ctx)
 		}
-		w.pingOrRecover(ctx)
+	}
+}
+
+// CheckNow runs the next health check at once, or the next recovery if the module isn't ready, and waits for it. State
+// has the result. With a long PoolConfig.PingEvery, a test thus decides when checks happen.
+func (p *Pool) CheckNow(ctx context.Context) error {
+	done := make(chan struct{})
+	select {
+	case p.checkRequests <- done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

@@ -6,6 +6,7 @@ package hsmtest
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"testing"
 	"time"
 
@@ -89,9 +90,14 @@ type Module struct {
 	*hsm.Pool
 }
 
-// newEmptyModule opens a fresh module in a pool.
+// onRequest is the PingEvery of a pool whose health checks run only when the test calls CheckNow. A check in the
+// background would take a session, load a seed or meet a fault at a moment that depends on the machine's load.
+const onRequest = 24 * time.Hour
+
+// newEmptyModule opens a fresh module in a pool that is checked on request.
 func (s Suite) newEmptyModule(t testing.TB, c hsm.PoolConfig) Module {
 	t.Helper()
+	c.PingEvery = onRequest
 	r := s.NewRig(t)
 	return Start(t, r, r.Open(t), c)
 }
@@ -122,6 +128,15 @@ func Start(t testing.TB, r Rig, b hsm.Backend, c hsm.PoolConfig) Module {
 		r.Trust = func(t testing.TB, pkix []byte) { _ = p.Unwatched(func() error { trust(t, pkix); return nil }) }
 	}
 	return Module{Rig: r, Backend: b, Pool: p}
+}
+
+// checkUntil runs health checks until the pool has a status.
+func (m Module) checkUntil(t *testing.T, want hsm.Status) {
+	t.Helper()
+	waitUntil(t, backWithin, fmt.Sprint("the status ", want), func() bool {
+		fatalIfError(t, m.CheckNow(t.Context()))
+		return m.State().Status == want
+	})
 }
 
 func fatalIfError(t testing.TB, err error) {

@@ -64,17 +64,18 @@ func (c *loadGenerator) waitForCalls(t *testing.T, n uint64) {
 // calls: SoftHSM frees a session that is closed while another thread works in it, and takes the process down.
 func (s Suite) testLostSessionsUnderLoad(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.newPopulatedModule(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t), onRequest)
 	c := w.startLoad(t, 8, func(error) bool { return false })
 	for range 10 {
 		c.waitForCalls(t, 100)
 		c.between.Lock()
-		w.cutBetweenChecks(t, w.CutSessions)
+		w.CutSessions(t, w.Backend)
 		c.between.Unlock()
+		fatalIfError(t, w.CheckNow(t.Context()))
 	}
 	c.waitForCalls(t, 100)
 	c.stopAndWait()
-	if state := w.awaitIdle(t); state.Recoveries != 0 {
+	if state := w.State(); state.Recoveries != 0 || state.SessionsInUse != 0 {
 		t.Errorf("afterwards: %+v", state)
 	}
 }
@@ -83,7 +84,7 @@ func (s Suite) testLostSessionsUnderLoad(t *testing.T) {
 // (see testRemoval), and all must get answers again afterwards.
 func (s Suite) testRemovalUnderLoad(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.newPopulatedModule(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t), asInProduction)
 	c := w.startLoad(t, 8, func(err error) bool { return errors.Is(err, hsm.ErrGone) || errors.Is(err, hsm.ErrSession) })
 	c.waitForCalls(t, 100)
 	w.Remove(t)

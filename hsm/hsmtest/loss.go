@@ -18,7 +18,7 @@ const (
 	wrongPIN = "9999"
 	// goneWithin is promised: after it no call succeeds on, or waits for, a module that was taken away.
 	goneWithin = 2 * time.Second
-	backWithin = 20 * time.Second
+	backWithin = time.Minute
 	// atOnce is how long a call may take that doesn't ask the module: microseconds, on a machine that isn't busy.
 	atOnce = 500 * time.Millisecond
 )
@@ -59,10 +59,13 @@ func (c *statusLog) awaitStatuses(t *testing.T, want ...hsm.Status) {
 	}
 }
 
-func (s Suite) newPopulatedModule(t *testing.T, r Rig, backend hsm.Backend) *populatedModule {
+// asInProduction is the PingEvery of the tests that are about what the background checks notice.
+const asInProduction = 0
+
+func (s Suite) newPopulatedModule(t *testing.T, r Rig, backend hsm.Backend, pingEvery time.Duration) *populatedModule {
 	t.Helper()
 	w := &populatedModule{changes: &statusLog{}}
-	w.Module = Start(t, r, backend, hsm.PoolConfig{OnChange: w.changes.record})
+	w.Module = Start(t, r, backend, hsm.PoolConfig{OnChange: w.changes.record, PingEvery: pingEvery})
 	fatalIfError(t, w.CreateWrappingKey(t.Context(), 1))
 	fatalIfError(t, w.InstallClusterKeys(t.Context(), w.makeClusterKeys(t)))
 	for i := range 3 {
@@ -104,7 +107,7 @@ func (w *populatedModule) checkAllKeysWork(t *testing.T) error {
 // testRemoval takes the module away while it works: calls fail soon and quickly, and all works again when it is back.
 func (s Suite) testRemoval(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.newPopulatedModule(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t), asInProduction)
 	for round := range 2 {
 		w.Remove(t)
 		removed := time.Now()
@@ -138,25 +141,16 @@ func (s Suite) testRemoval(t *testing.T) {
 	w.changes.awaitStatuses(t, hsm.Ready, hsm.Gone, hsm.Ready, hsm.Gone, hsm.Ready)
 }
 
-// cutBetweenChecks ends sessions while no health check works in one. SoftHSM could crash otherwise, and a check that
-// loses two sessions in a row rightly takes the module out of service.
-func (w *populatedModule) cutBetweenChecks(t *testing.T, cut func(testing.TB, hsm.Backend)) {
-	t.Helper()
-	fatalIfError(t, w.Unwatched(func() error {
-		cut(t, w.Backend)
-		return nil
-	}))
-}
-
 // testLostSessions checks that callers don't notice when sessions die. Every call is tried once more, in a new session
 // with new handles.
 func (s Suite) testLostSessions(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.newPopulatedModule(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t), onRequest)
 	before := w.State()
 	for range 3 {
-		w.cutBetweenChecks(t, w.CutSessions)
+		w.CutSessions(t, w.Backend)
 		fatalIfError(t, w.checkAllKeysWork(t))
+		fatalIfError(t, w.CheckNow(t.Context())) // its session has died too
 	}
 	after := w.State()
 	if after.Status != hsm.Ready || after.Recoveries != before.Recoveries {
@@ -171,14 +165,15 @@ func (s Suite) testLostSessions(t *testing.T) {
 // work, or fail as if the module were gone.
 func (s Suite) testLostLogin(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.newPopulatedModule(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t), onRequest)
 	for range 2 {
-		w.cutBetweenChecks(t, w.CutLogin)
+		w.CutLogin(t, w.Backend)
 		waitUntil(t, backWithin, "all works again", func() bool {
 			err := w.checkAllKeysWork(t)
 			if err != nil && !errors.Is(err, hsm.ErrGone) {
 				t.Fatalf("%v, want ErrGone", err)
 			}
+			fatalIfError(t, w.CheckNow(t.Context()))
 			return err == nil && w.State().Status == hsm.Ready
 		})
 	}
@@ -220,7 +215,7 @@ func (s Suite) testChangedPIN(t *testing.T) {
 	})
 	fatalIfError(t, err)
 
-	w := s.newPopulatedModule(t, r, backend)
+	w := s.newPopulatedModule(t, r, backend, asInProduction)
 	w.Remove(t)
 	waitUntil(t, goneWithin, "the module is gone", func() bool { return w.State().Status == hsm.Gone })
 	w.Return(t)

@@ -44,10 +44,12 @@ func (s Suite) testConcurrency(t *testing.T) {
 			}
 		})
 	}
+	fatalIfError(t, m.CheckNow(t.Context()))
 	group.Wait()
 
-	state := m.awaitIdle(t)
-	if state.Status != hsm.Ready || state.SessionsOpen > 4 || state.Resident > 3 {
+	state := m.State()
+	isIdle := state.SessionsInUse == 0 && state.Waiting == 0
+	if state.Status != hsm.Ready || !isIdle || state.SessionsOpen > 4 || state.Resident > 3 {
 		t.Errorf("afterwards: %+v", state)
 	}
 	if total := state.Hits + state.Misses; total != callers*rounds {
@@ -106,15 +108,4 @@ func (s Suite) testResidentSeeds(t *testing.T) {
 	expect("the recently used stayed", 4, 4, 1, 2)
 	use("b")
 	expect("the one that went", 4, 5, 2, 2)
-}
-
-// awaitIdle returns the pool's state once nobody has a session or waits for one. A TPM's health check queues like a
-// caller, so that isn't so at every moment.
-func (m *Module) awaitIdle(t *testing.T) (state hsm.State) {
-	t.Helper()
-	waitUntil(t, backWithin, "an idle pool", func() bool {
-		state = m.State()
-		return state.SessionsInUse == 0 && state.Waiting == 0
-	})
-	return state
 }

@@ -180,9 +180,9 @@ func (s Suite) testResealing(t *testing.T) {
 	w := populatedModule{Module: node, changes: &statusLog{}, sealed: sealed, macs: macs, code: code[0]}
 	fatalIfError(t, w.checkAllKeysWork(t))
 	node.Remove(t)
-	waitUntil(t, goneWithin, "the module is gone", func() bool { return node.State().Status == hsm.Gone })
+	node.checkUntil(t, hsm.Gone)
 	node.Return(t)
-	waitUntil(t, backWithin, "the module is back", func() bool { return node.State().Status == hsm.Ready })
+	node.checkUntil(t, hsm.Ready)
 	fatalIfError(t, w.checkAllKeysWork(t))
 	if next := node.importSeed(t, bindingFor("new"), hsm.SHA1, randomBytes(20)); next.KeyVersion != 2 {
 		t.Errorf("after the module was lost, version %d seals", next.KeyVersion)

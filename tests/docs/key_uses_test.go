@@ -55,6 +55,7 @@ var (
 		"Forget":                      notLogged,
 		"SealUnder":                   notLogged,
 		"Unwatched":                   notLogged,
+		"CheckNow":                    notLogged,
 		"Close":                       notLogged,
 	}
 	portalCalls = map[string]string{
