@@ -16,6 +16,7 @@ import (
 
 // A token's PIN opens only for programs that the vendor has signed, and its keys are gone when somebody opens the case.
 func TestOnlyApprovedProgramsGetThePIN(t *testing.T) {
+	t.Parallel()
 	for _, hardware := range []Hardware{TPM, SoftHSM}[:long.Times(1, 2)] {
 		t.Run(string(hardware), func(t *testing.T) { testSealedPIN(t, hardware) })
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 )
 
@@ -375,7 +376,15 @@ func nextID(slot, id string) string {
 
 // Cluster asks one node what it sees.
 func (r *Rack) Cluster(ctx context.Context, c *Chassis) (*wire.Cluster, error) {
-	operator, err := r.Client(r.Operator(), c)
+	config, err := r.Operator().TLS()
+	if err != nil {
+		return nil, err
+	}
+
+	// There is no other node to leave time for.
+	operator, err := client.New(client.Config{
+		Nodes: []string{c.APIAddr()}, TLS: config, Timeout: probeTimeout, AttemptTimeout: probeTimeout,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,11 @@ import (
 const (
 	pollEvery    = 20 * time.Millisecond
 	maxPollPause = 200 * time.Millisecond
-	probeTimeout = 3 * time.Second
+	// probeTimeout only ends the wait for a node that hangs. A slow node must be able to answer within it: otherwise,
+	// each repetition would fail in the same way.
+	probeTimeout = 15 * time.Second
+	// glanceTimeout is for Ready, whose callers go on to the next node if one is paused.
+	glanceTimeout = 3 * time.Second
 )
 
 // poll asks check until it answers nil, and gives up when ctx ends or fatal answers an error.
@@ -71,7 +75,7 @@ func (c *Chassis) Ready(ctx context.Context) error {
 	if c.PID() == 0 {
 		return ErrOff
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, glanceTimeout)
 	defer cancel()
 	return c.probe(ctx, "/readyz")
 }

@@ -28,6 +28,7 @@ func (i interrupter) Write(line []byte) (int, error) {
 }
 
 func TestRackOfTPMsIsCreatedExtendedAndRestoredByPairing(t *testing.T) {
+	t.Parallel()
 	need.Installed(t, "softhsm2-util", "swtpm")
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
@@ -90,6 +91,7 @@ func TestRackOfTPMsIsCreatedExtendedAndRestoredByPairing(t *testing.T) {
 
 // A rack from before pairing has the approval key in each folder, and its nodes need it to join.
 func TestRackOfTPMsWithAnEarlierProgramGoesOnWithoutPairing(t *testing.T) {
+	t.Parallel()
 	need.Installed(t, "softhsm2-util", "swtpm")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -102,7 +102,7 @@ func TestChildrenEndWithTheirParent(t *testing.T) {
 // awaitState waits until a process is in one of these states (proc(5)), or gone.
 func awaitState(t *testing.T, pid string, want ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err := poll(ctx, neverFatal, func(context.Context) error {
 		state := "gone"

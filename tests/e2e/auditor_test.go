@@ -53,6 +53,7 @@ func (d auditorsDesk) expectAudit(args, pattern string) {
 }
 
 func TestAuditorFollowsTheReplacementOfAllNodes(t *testing.T) {
+	t.Parallel()
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir()})
 	desk := newAuditorsDesk(t, r)
 	policy, since, from := "first.policy", "", int64(0)

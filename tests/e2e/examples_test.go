@@ -21,6 +21,7 @@ import (
 // TestDjangoExamplePassesItsOwnTests also proves that openapi-front-end.json has what the example uses: those tests
 // compare each request with it.
 func TestDjangoExamplePassesItsOwnTests(t *testing.T) {
+	t.Parallel()
 	need.Installed(t, need.SoftHSM, need.Django, "oathtool")
 	inputs.AddFiles("../../api/examples", "../../api/openapi-front-end.json")
 	out := rig.Shell(t, "../../api/examples/django_site",
@@ -31,6 +32,7 @@ func TestDjangoExamplePassesItsOwnTests(t *testing.T) {
 }
 
 func TestAPIGuideLeadsThroughAnAccountsLife(t *testing.T) {
+	t.Parallel()
 	dir := startServerOfAPIGuide(t)
 	script := codeblock.Text(t, "block:api-sign-in", "block:api-enrol", "block:api-remember", "block:api-sms",
 		"block:api-new-phone", "block:api-password", "block:api-delete")
@@ -51,6 +53,7 @@ func TestAPIGuideLeadsThroughAnAccountsLife(t *testing.T) {
 }
 
 func TestAPIGuideProgramsSignIn(t *testing.T) {
+	t.Parallel()
 	need.Installed(t, "python3", "node", "javac")
 	const name = "zoë-1042" // has to be escaped in a URL
 	dir := startServerOfAPIGuide(t, "u-1042", name)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestPINThatIsAddedAfterTheJoinLeavesTheRisk(t *testing.T) {
+	t.Parallel()
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Hardware: firmwaresim.TPM})
 	node := r.Chassis[0]
 	rig.Check(t, node.PowerOff())

@@ -15,6 +15,7 @@ import (
 
 // Each mistake with addresses is named by its cause, and the advice ends it.
 func TestWrongAddressesAreExplained(t *testing.T) {
+	t.Parallel()
 	r := &movingRack{Rack: rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Hardware: firmwaresim.SoftHSM}), t: t}
 	for _, c := range r.Chassis {
 		r.places = append(r.places, nodePlace{cluster: c.ClusterAddr(), api: c.APIAddr()})

@@ -30,6 +30,7 @@ import (
 // TestDamagedFileIsHarmlessOrNamed damages each kind of file that a data directory has. The node is the only one, so no
 // other can hide a loss, and its newest answer is only in Raft's log.
 func TestDamagedFileIsHarmlessOrNamed(t *testing.T) {
+	t.Parallel()
 	n := newCrashedNode(t)
 	for _, name := range n.listOneFileOfEachKind(t) {
 		intact, err := os.ReadFile(filepath.Join(n.intactDir, name))

@@ -17,7 +17,6 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
-	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
@@ -47,43 +46,6 @@ func dying(t *testing.T, r *rig.Rack, points map[int]string, do func() error) {
 	rig.Check(t, <-done)
 }
 
-// killFirstNodeAt kills the first node that comes to each point while something is done, and then heals the rack.
-// It is for points in a request, because a client turns to another node whenever one is slow.
-func killFirstNodeAt(t *testing.T, r *rig.Rack, points []string, do func() error) {
-	t.Helper()
-	shared := t.TempDir()
-	for _, point := range points {
-		rig.Write(t, filepath.Join(shared, point), "")
-	}
-	for _, c := range r.Chassis {
-		rig.Check(t, os.Symlink(shared, rig.FailpointFile(c)))
-	}
-
-	done := make(chan error, 1)
-	go func() { done <- do() }()
-	defer func() {
-		if t.Failed() && len(done) > 0 {
-			t.Logf("the command has ended with: %v", <-done)
-		}
-	}()
-
-	rig.Eventually(t, func(context.Context) error {
-		deaths := 0
-		for _, c := range r.Chassis {
-			if c.Power() == firmwaresim.Ended {
-				deaths++
-			}
-		}
-		unreached, err := os.ReadDir(shared)
-		if err == nil && (len(unreached) > 0 || deaths != len(points)) {
-			err = fmt.Errorf("%d nodes have died, and none has come to %v", deaths, unreached)
-		}
-		return err
-	})
-	r.Heal(t) // which removes the links
-	rig.Check(t, <-done)
-}
-
 // TestTheWrappingKeyChangesThoughProcessesDie: the safe's program and nodes, at each step from the approval to the end of the old
 // version. Codes are verified all the time, and in the end everybody has the new version alone.
 func TestTheWrappingKeyChangesThoughProcessesDie(t *testing.T) {
@@ -101,7 +63,7 @@ func TestTheWrappingKeyChangesThoughProcessesDie(t *testing.T) {
 		importer, holder = holder, importer
 	}
 	dying(t, r, map[int]string{importer: "key-imported", holder: "key-held"}, ceremony("safe-resealed"))
-	killFirstNodeAt(t, r, []string{"seeds-compared", "seeds-replaced"}, ceremony(""))
+	r.KillFirstNodeAt(t, []string{"seeds-compared", "seeds-replaced"}, ceremony(""))
 	load.await(20)
 	if got := wrappingKey(t, r); got.Active != old+1 || got.Next != 0 || len(got.Old) != 1 {
 		t.Fatalf("after the ceremony: %+v", got)

@@ -20,6 +20,7 @@ import (
 // TestReadyMeansThatTheKeysWork has one node, with the module's own process and the default intervals. The tests of the
 // drivers break each kind of call.
 func TestReadyMeansThatTheKeysWork(t *testing.T) {
+	t.Parallel()
 	r := rig.OpenCopy(t)
 	loadFaultyLibrary(t, r)
 	c, x := r.Chassis[0], r.Tenant(t)
@@ -55,7 +56,7 @@ func TestReadyMeansThatTheKeysWork(t *testing.T) {
 	}
 
 	setFault("")
-	rig.Check(t, c.AwaitReady(rig.Deadline(t, 20*time.Second)))
+	rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
 	enrolAndVerify()
 }
 

@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -269,13 +268,11 @@ func TestNoNoticeIsLostWithItsLeader(t *testing.T) {
 	if err != nil || stuck.Frontend.Waiting < 3 || stuck.Frontend.OldestAt.IsZero() {
 		t.Errorf("an operator sees %+v, %v", stuck, err)
 	}
-	leader := r.Chassis[r.Leader(t)] // it dies when it has delivered a notice, and told nobody
-	rig.Check(t, os.WriteFile(rig.FailpointFile(leader), []byte("notice-posted"), 0o600))
-	accept()
-	if err := leader.AwaitEnd(rig.Deadline(t, rig.Patience)); err == nil {
-		t.Error("the leader ended in order")
-	}
-	rig.Check(t, os.Remove(rig.FailpointFile(leader)))
+	// The leader dies when it has delivered a notice, and told nobody.
+	r.KillFirstNodeAt(t, []string{"notice-posted"}, func() error {
+		accept()
+		return nil
+	})
 	alice.Told(wire.NoticeSignInDenied)
 	var kinds []string
 	for _, n := range alice.Pushes.All() {

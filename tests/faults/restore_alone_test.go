@@ -16,6 +16,7 @@ import (
 
 // Only the newest backup file survives. It brings back the accounts, and both operators and auditors learn of the loss.
 func TestNewestBackupFileRestoresTheCluster(t *testing.T) {
+	t.Parallel()
 	r := keptRack{Rack: openOwnRack(t, firmwaresim.Config{Nodes: 2}), t: t, dir: t.TempDir()}
 	ctx, person := rig.Deadline(t, 6*rig.Patience), r.Tenant(t).Person()
 	phone := person.Device()

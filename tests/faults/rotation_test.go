@@ -93,11 +93,11 @@ func TestAllKeysChangeThoughProcessesDie(t *testing.T) {
 		dying(t, r, map[int]string{first: "key-asked"}, func() error { return approveRotationOfAll(t, r) })
 		rig.Check(t, holdCeremony(t, r, "safe-made")())
 		rig.Check(t, holdCeremony(t, r, "safe-made-set")())
-		killFirstNodeAt(t, r, []string{"set-delivered"}, holdCeremony(t, r, "safe-wrapped"))
+		r.KillFirstNodeAt(t, []string{"set-delivered"}, holdCeremony(t, r, "safe-wrapped"))
 		killModule(t, r, first)
 		dieWhileKeysArrive(t, r, map[int]string{first: "set-opened", second: "key-imported", third: "key-activated"})
 		killModule(t, r, second)
-		killFirstNodeAt(t, r, []string{"seeds-compared", "seeds-replaced"}, holdCeremony(t, r, ""))
+		r.KillFirstNodeAt(t, []string{"seeds-compared", "seeds-replaced"}, holdCeremony(t, r, ""))
 		expectAccepted(t, "a code that was sent before", alice.Enter(second, sentBefore, open))
 		leader := r.Leader(t) // if it died first, another node wouldn't learn that its command was committed, and would miss its point
 		dying(t, r, map[int]string{leader: "key-held", (leader + 1) % 3: "key-destroyed"}, func() error {
@@ -107,7 +107,7 @@ func TestAllKeysChangeThoughProcessesDie(t *testing.T) {
 		renewFrontend(t, x, 2)
 		rig.Check(t, r.ApproveCommand(t, "key", "retire", "authority"))
 		rig.Check(t, holdCeremony(t, r, "safe-ended-roots")())
-		killFirstNodeAt(t, r, []string{"roots-ended", "root-certified"}, holdCeremony(t, r, ""))
+		r.KillFirstNodeAt(t, []string{"roots-ended", "root-certified"}, holdCeremony(t, r, ""))
 		killModule(t, r, third)
 		expectVersionEverywhere(t, alice, phone, uint32(round+2))
 	}

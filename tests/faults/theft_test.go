@@ -30,6 +30,7 @@ import (
 
 // TestClusterHealsAfterANodeWasStolen follows the manual while codes are verified. Each attack works before, and fails afterwards.
 func TestClusterHealsAfterANodeWasStolen(t *testing.T) {
+	t.Parallel()
 	kinds := []firmwaresim.Hardware{cmp.Or(firmwaresim.Hardware(os.Getenv(firmwaresim.HardwareVariable)), firmwaresim.SoftHSM)}
 	if long.Run() {
 		kinds = []firmwaresim.Hardware{firmwaresim.SoftHSM, firmwaresim.TPM}

@@ -34,6 +34,7 @@ strongroom() {
 
 // TestFirstStepsLeadToAnAcceptedCode begins with an empty folder, and uses only the commands and files that the manual prints.
 func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
+	t.Parallel()
 	dir, api, cluster := t.TempDir(), rig.FreeAddress(t), rig.FreeAddress(t)
 	here := strings.NewReplacer(
 		`"n1.strongroom.example:7300", "n2.strongroom.example:7300", "n3.strongroom.example:7300"`, fmt.Sprintf("%q", api),

@@ -15,6 +15,7 @@ import (
 
 // TestAllKeysAreRotatedAsPrinted has a rack of its own, because each client and each operator has to follow the new root.
 func TestAllKeysAreRotatedAsPrinted(t *testing.T) {
+	t.Parallel()
 	r := newReader(t, rig.OpenCopy(t))
 	seed := r.tenant.Named("ann").Import()
 

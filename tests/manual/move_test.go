@@ -17,6 +17,7 @@ import (
 // TestNodesMoveToOtherAddresses: one after the other, and then all at once while they are off. Clients believe the new addresses,
 // because the certificates have them.
 func TestNodesMoveToOtherAddresses(t *testing.T) {
+	t.Parallel()
 	ctx := rig.Deadline(t, 3*rig.Patience)
 	binary, err := firmwaresim.TestBinary(ctx)
 	rig.Check(t, err)

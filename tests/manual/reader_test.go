@@ -20,6 +20,7 @@ import (
 
 // TestGuidesWorkAsPrinted has a rack of its own, because the guides change settings of the whole cluster.
 func TestGuidesWorkAsPrinted(t *testing.T) {
+	t.Parallel()
 	rack := rig.OpenCopy(t)
 	for _, guide := range []struct {
 		name   string

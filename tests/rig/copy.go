@@ -1,8 +1,6 @@
 package rig
 
 import (
-	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -23,17 +21,7 @@ func OpenCopy(t testing.TB) *Rack {
 	t.Helper()
 	archive := filepath.Join(t.TempDir(), "rack.tar.gz")
 	writeOriginal(t, archive)
-	r := Open(t, firmwaresim.Config{Dir: Unpack(t, archive)})
-
-	// A copy has new ports. Until its node has announced them, commands would learn the old ones from the cluster.
-	Eventually(t, func(ctx context.Context) error {
-		seen, err := r.Operator.GetCluster(ctx)
-		if err == nil && seen.Nodes[0].APIAddress != r.Chassis[0].APIAddr() {
-			return errors.New("the node hasn't announced its new address")
-		}
-		return err
-	})
-	return r
+	return Open(t, firmwaresim.Config{Dir: Unpack(t, archive)})
 }
 
 func writeOriginal(t testing.TB, path string) {

@@ -160,13 +160,13 @@ func Open(t testing.TB, c firmwaresim.Config) *Rack {
 	r, err := up(ctx, found)
 	Check(t, err)
 	t.Cleanup(func() { Check(t, r.Close()) })
+
+	r.awaitAgreement(t)
 	return r
 }
 
-// FailpointFile is where the node of a chassis looks for the point at which it has to die: see package failpoint.
-func FailpointFile(c *firmwaresim.Chassis) string { return c.Dir() + "/failpoint" }
-
-// Heal puts tokens back, powers on what is off, all at once, and waits until every node can verify codes.
+// Heal puts tokens back, powers on what is off, all at once, and waits until every node can verify codes, and all
+// agree on the leader.
 func (r *Rack) Heal(t testing.TB) {
 	t.Helper()
 	ctx := Deadline(t, Patience)
@@ -188,6 +188,8 @@ func (r *Rack) Heal(t testing.TB) {
 	}
 	group.Wait()
 	Check(t, errors.Join(errs...))
+
+	r.awaitAgreement(t)
 }
 
 // ready waits until a node can verify codes. It starts a node again that has given up because this machine's disk was

@@ -41,6 +41,7 @@ func (x *team) wantVerdict(verdict, reason string) {
 }
 
 func TestDrillNamesWhatWouldStopARestore(t *testing.T) {
+	t.Parallel()
 	forEachHardware(t, func(x *team) {
 		l := beginLife(x, 0)
 		first, second := l.approved, l.makeSecondSafe()

@@ -42,6 +42,7 @@ func forEachHardware(t *testing.T, test func(*team)) {
 }
 
 func TestClusterIsCreatedAndRestoredOverTheNetwork(t *testing.T) {
+	t.Parallel()
 	forEachHardware(t, func(x *team) {
 		x.buyServers("n1", "n2", "n3")
 		x.pairServers()
@@ -127,6 +128,7 @@ func awaitRestarts(x *team) {
 }
 
 func TestEachStepIsRepeatedAfterACrash(t *testing.T) {
+	t.Parallel()
 	forEachHardware(t, func(x *team) {
 		crashEverywhere := func(first string) {
 			x.servers[0].crashes = []string{"pairing-ordered", "pairing-took-keys", first, "pairing-made-state", "pairing-identified"}

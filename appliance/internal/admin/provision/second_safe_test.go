@@ -49,6 +49,7 @@ func TestStaleSafeIsRefusedBeforeAnythingChanges(t *testing.T) {
 }
 
 func TestCeremonyMakesNoKeyWithAWrongOfficersSecret(t *testing.T) {
+	t.Parallel()
 	forEachHardware(t, func(x *team) {
 		x.buyServers("n1")
 		x.pairServers()
