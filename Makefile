@@ -33,8 +33,8 @@ TOOL      := go tool -modfile=tests/tools/go.mod
 
 # Tests keep their files in memory if 4 GB are free there and programs may run from it: they sync thousands of times.
 IN_MEMORY = $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "TMPDIR=/dev/shm"; exit }')
-# Many tests wait for elections or pages, so more packages run at once than there are cores. "make lint" runs go vet.
-GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 2)) -timeout 1h
+# Many tests wait for elections or pages, so more packages and tests run at once than there are cores. "make lint" runs go vet.
+GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 2)) -parallel $$(($$(nproc) + 2)) -timeout 1h
 # Ends a line of GOTEST. It shows what plain "go test" shows, and then the slowest and the skipped tests. -v turns it off.
 SUMMARY = $(if $(filter -v -json,$(TESTFLAGS)),,-json | go run ./tests/internal/summary)
 # Without STRONGROOM_BINARY, each package would build the program for itself.
@@ -70,7 +70,12 @@ lint: go-version ## Check formatting (gofumpt), go vet, staticcheck and scripts;
 fmt: go-version ## Format the code
 	$(TOOL) gofumpt -w $$(git ls-files '*.go')
 
-##@ Before a merge (.ci/run has all checks)
+# The order matters: package api needs the accounts' encoders to compile, and later generators read its output.
+.PHONY: generate
+generate: go-version ## Write all generated files: encoders, the API's specification and client, the app, and the manual's references
+	go generate ./cluster/... ./api/... ./...
+
+##@ Before a merge (".ci/run full" has all checks)
 
 .PHONY: e2e
 e2e: install-test test-programs ## Run the tests of "make test" and the slow ones: racks, scripts, browsers and random histories
@@ -126,7 +131,7 @@ clean: ## Remove what was built (./run stays: it has a cluster's state; remove i
 ##@ Long tests
 
 .PHONY: long
-long: install-test test-programs ## Run many more random cases, then nodes under the race detector, also on TPMs; takes hours (STAGE=list names its parts)
+long: install-test test-programs ## Run many more random cases, then nodes under the race detector, then racks on TPMs; takes hours (STAGE=list names its parts)
 	@$(WITH_PROGRAMS) $(IN_MEMORY) .ci/long '$(STAGE)' $(TESTFLAGS)
 
 .PHONY: fuzz

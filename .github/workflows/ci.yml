@@ -1,4 +1,4 @@
-# Runs the stages of .ci/run side by side, as root on Debian. That script has all checks, and installs what they need.
+# Runs the stages of ".ci/run full" side by side, as root on Debian. That script has all checks, and installs what they need.
 name: CI
 
 on:
@@ -57,11 +57,15 @@ jobs:
           cache: false
 
       # Stages compile with different flags, so each has its own cache. .ci/run takes no test result from it.
+      # A cache is never overwritten, so each commit saves a new one, and begins with the newest.
       - uses: actions/cache@v4
         with:
           path: |
             ~/.cache/go-build
             ~/go/pkg/mod
-          key: ${{ matrix.stage }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.sum', 'tests/tools/go.sum') }}
+          key: ${{ matrix.stage }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.sum', 'tests/tools/go.sum') }}-${{ github.sha }}
+          restore-keys: |
+            ${{ matrix.stage }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.sum', 'tests/tools/go.sum') }}-
+            ${{ matrix.stage }}-${{ steps.go.outputs.go-version }}-
 
       - run: bash .ci/run ${{ matrix.stage }}
