@@ -33,9 +33,10 @@ import (
 //	   failed attempt. Passkeys record whether they verified their user.
 //	   The state records outages, and each backup restores all accounts by itself. Keepers report on their whole copies,
 //	   and a hold ends proposals to prune. See also account.LevelWarnings, LevelContainment and LevelLogouts
+//	9  the level of release 1.11
 //
 // Only a test changes it, to have the program of an earlier release.
-var Known uint32 = 8
+var Known uint32 = 9
 
 // The feature levels from which rules hold. Pass them to State.AtLeast: older commands are decided by the rules of their time.
 const (

@@ -17,8 +17,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// lastRelease is the commit of 1.9.0.
-const lastRelease = "d6fdcf03"
+// lastRelease is the commit of 1.10.0.
+const lastRelease = "143a3d28"
 
 // TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
 // through the connectors of both releases. No right code or passkey is refused, and no code is charged twice.

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const lastRelease = "1.9.0"
+const lastRelease = "1.10.0"
 
 func TestLastReleaseUpdatesWithItsData(t *testing.T) {
 	s := newSite(t)

@@ -17,6 +17,7 @@ import (
 // releaseCommits has the commit of each release whose verifier auditors may still use.
 var releaseCommits = map[string]string{
 	"1.5.0": "4425d11", "1.6.0": "8915b9c8", "1.7.0": "c002db64", "1.8.0": "6b0ae170", "1.9.0": "d6fdcf03",
+	"1.10.0": "143a3d28",
 }
 
 // verifiersVariable names a folder with the verifier of each release, under its version.
