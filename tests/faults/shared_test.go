@@ -18,7 +18,6 @@ import (
 
 // All modules go, and two days later all nodes start with low disks. By then, entries are old enough to be pruned.
 func TestSharedFaultsCauseNoStormOfElections(t *testing.T) {
-	t.Parallel()
 	config := buildRackForSeveralDays(t, 3)
 
 	t.Run("modules", func(t *testing.T) {
