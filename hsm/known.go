@@ -8,6 +8,8 @@ import (
 	"crypto/sha1"
 	"errors"
 	"fmt"
+
+	"strongroom.internal/hsm/message"
 )
 
 // testSeed is a seed that belongs to no account, and whose value this process knows. It shows whether a module computes right
@@ -48,14 +50,14 @@ func (p *Pool) selfTest(s Session) error {
 }
 
 func (k *testSeed) checkMAC(s Session) error {
-	message := make([]byte, 8)
-	_, _ = rand.Read(message)
-	macs, err := s.MAC(k.handle, k.hash, [][]byte{message})
+	counter := make([]byte, 8)
+	_, _ = rand.Read(counter)
+	macs, err := s.MAC(k.handle, k.hash, [][]byte{counter})
 	if err != nil {
 		return fmt.Errorf("testing HMAC-%v: %w", k.hash.Crypto(), err)
 	}
 	right := hmac.New(k.hash.Crypto().New, k.seed)
-	right.Write(message)
+	right.Write(counter)
 	if !hmac.Equal(macs[0], right.Sum(nil)) {
 		return fmt.Errorf("%w: it computes wrong codes", ErrGone)
 	}
@@ -138,6 +140,37 @@ func (p *Pool) confirmWrongCode(s Session) error {
 	// The test seed stays loaded, so it can't show that the module has begun to unseal seeds wrongly.
 	p.postponed.add(subjectOfImportedSeeds(SHA1))
 	return p.selfTest(s)
+}
+
+// pepperTestMessage is the message of confirmPepper. Its MAC has no other use.
+var pepperTestMessage = message.New("strongroom/pepper-test/v1")
+
+// confirmPepper is the self-test after MACs under a version of the pepper. A TPM still has that key loaded, so the test
+// there is one more MAC under it, where the test seed would take three commands. The known answer is the one that the
+// TPM gave in a call that passed the ordinary self-test.
+func (p *Pool) confirmPepper(s Session, version uint32) error {
+	if _, slow := p.backend.(slowBackend); !slow {
+		return p.selfTest(s)
+	}
+
+	mac, err := computePepperMAC(s, version, pepperTestMessage)
+	if err != nil {
+		return err
+	}
+	known, isKnown := p.pepperAnswers.Load(version)
+	if isKnown && hmac.Equal(mac, known.([]byte)) {
+		return nil
+	}
+
+	if err := p.selfTest(s); err != nil {
+		return err
+	}
+	if isKnown { // one of the two answers was wrong, and so may this call's be
+		p.pepperAnswers.Delete(version)
+		return fmt.Errorf("%w: the pepper gave two different MACs of one message", ErrSession)
+	}
+	p.pepperAnswers.Store(version, mac)
+	return nil
 }
 
 func (p *Pool) hasTestSeed() bool {

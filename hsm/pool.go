@@ -76,8 +76,9 @@ type Pool struct {
 	down      chan struct{} // closed while the module is not usable
 	installed []SealedKey   // to be installed again after a recovery
 
-	decoySeed atomic.Pointer[SealedSeed] // see loadOrCreateDecoy
-	testSeed  atomic.Pointer[testSeed]
+	decoySeed     atomic.Pointer[SealedSeed] // see loadOrCreateDecoy
+	testSeed      atomic.Pointer[testSeed]
+	pepperAnswers sync.Map // of []byte, by version: see confirmPepper
 
 	suspects          suspectSet
 	postponed         suspectSet  // tests that can wait: see runPostponedEvery

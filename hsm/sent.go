@@ -72,14 +72,14 @@ func (p *Pool) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error) 
 
 // PepperOfVersion computes MACs under a given version of the pepper, the module's key for hashing secrets: see Pepper.
 func (p *Pool) PepperOfVersion(ctx context.Context, version uint32, messages [][]byte) ([][]byte, error) {
-	return callWithSelfTest(ctx, p, func(s Session) (all [][]byte, err error) {
+	return callWithRetry(ctx, p, func(s Session) (all [][]byte, err error) {
 		for _, message := range messages {
 			mac, err := computePepperMAC(s, version, message)
 			if err != nil {
-				return nil, err
+				return nil, p.confirmBySelfTest(s, err)
 			}
 			all = append(all, mac)
 		}
-		return all, nil
+		return all, p.confirmPepper(s, version)
 	})
 }
