@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -37,6 +38,9 @@ type Config struct {
 	// Certificate returns the node's certificate, chain and key, for each handshake, so that it can be renewed. Its one
 	// URI SAN is spiffe://<TrustDomain>/node/<NodeID>. The key may be a crypto.Signer in hardware.
 	Certificate func() (*tls.Certificate, error)
+	// QueueHandshake, if set, wraps that key for each connection that the node accepts, so that a slow module can be shared
+	// fairly. isMember says that a member has the other end's address. A signature after the deadline is of no use.
+	QueueHandshake func(conn net.Conn, key crypto.Signer, isMember bool, deadline time.Time) crypto.Signer
 	// Roots are the authorities of nodes' certificates.
 	Roots *x509.CertPool
 	// MoreRoots reads further authorities (DER) from the state, for each handshake. Default: there are none.

@@ -213,6 +213,8 @@ func (r *Raft) peerConfig() peer.Config {
 		CheckKey:    r.checkPeerKey,
 		IsAllowed:   r.isPeerAllowed,
 		Handle:      r.handlePeerRequest,
+
+		QueueHandshake: r.cfg.QueueHandshake,
 	}
 }
 

@@ -2,6 +2,10 @@ package wire
 
 import "time"
 
+// SourceHeader is the header with which a client divides its share of a busy TPM, for example among its gateways. It has
+// up to 128 printable ASCII characters. A space separates a wider name, such as a network, from a narrower one.
+const SourceHeader = "Request-Source"
+
 // RootsHeader is the header with which a client tells which roots it trusts. For each certificate in authority.pem, it has the first
 // 16 hexadecimal digits of the SHA-256 of the public key (PKIX DER). Spaces separate them, and the first 16 count.
 const RootsHeader = "Trusted-Roots"

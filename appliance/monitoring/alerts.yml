@@ -96,6 +96,16 @@ groups:
         annotations:
           summary: The node's TPM or HSM is unusually slow, and so are sign-ins.
           runbook: Look at the load of the module, and at the network to it.
+      - alert: StrongroomModuleOverloaded
+        expr: max by (job, instance) (strongroom_troubles{cause="module-overloaded"}) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The node's TPM is overloaded, and refuses requests. Most come from
+            {{ with printf "topk(1, sum by (client) (rate(strongroom_module_refusals_total{instance='%s', work!='import'}[5m])))" $labels.instance | query -}}
+            {{ or (. | first | label "client") "new connections" }}{{ else }}an unknown client{{ end }}.
+          runbook: Run `strongroom cluster status`, which names the client and its source. See "A TPM is overloaded" in troubleshooting.md.
       - alert: StrongroomNodeIsSafe
         expr: max by (job) (strongroom_troubles{cause="node-is-safe"}) > 0
         labels: {severity: critical}

@@ -338,3 +338,19 @@ tests:
         eval_time: 49h
         exp_samples:
           - {labels: '{alertname="StrongroomRootsOutdated"}', value: 1}
+  - name: an overloaded TPM names the client whose requests it refuses most, unless that is an import
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="module-overloaded"}', values: '0x10 1x20'}
+      - {series: 'strongroom_module_refusals_total{job="strongroom", instance="n1", work="sign-in", client="verifier/vpn"}', values: '0+100x30'}
+      - {series: 'strongroom_module_refusals_total{job="strongroom", instance="n1", work="sign-in", client="frontend/web"}', values: '0+1x30'}
+      - {series: 'strongroom_module_refusals_total{job="strongroom", instance="n1", work="import", client="enroller/it"}', values: '0+999x30'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: StrongroomModuleOverloaded}
+      - eval_time: 20m
+        alertname: StrongroomModuleOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strongroom, instance: n1}
+            exp_annotations:
+              summary: The node's TPM is overloaded, and refuses requests. Most come from verifier/vpn.
+              runbook: Run `strongroom cluster status`, which names the client and its source. See "A TPM is overloaded" in troubleshooting.md.

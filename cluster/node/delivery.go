@@ -34,6 +34,8 @@ const (
 	followerRest = 50 * time.Millisecond
 	// maxNoticesPerDelivery bounds how many notices of one account are posted before it is said that they were taken.
 	maxNoticesPerDelivery = 32
+	// prepareTimeout bounds the module's part in one notice, with the wait for a busy TPM.
+	prepareTimeout = time.Minute
 )
 
 // queueKey names the queue of pending notices of one account for one destination.
@@ -239,9 +241,22 @@ func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numb
 	return errors.Join(failed, n.removeNotices(ctx, q.webhook(), taken))
 }
 
+// describeDelivery says how a notice waits for a TPM. Nobody could repeat it, so it is never refused. Codes have a lane
+// of their own, so that they don't wait behind the tenant's other notices.
+func describeDelivery(tenant string, kind account.NoticeKind) *Work {
+	w := &Work{Class: ChangeWork, Client: "notices of " + tenant}
+	switch {
+	case kind == account.NoticeSend:
+		w.Class, w.Client = SignInWork, "codes of "+tenant
+	case kind.IsSignInProgress():
+		w.Class = SignInWork
+	}
+	return w
+}
+
 // postNotice posts one notice to its webhook. It also returns nil for a notice that nobody needs any more.
 func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice) error {
-	ctx, cancel := context.WithTimeout(ctx, postTimeout)
+	preparing, cancel := context.WithTimeout(WithWork(ctx, describeDelivery(q.tenant, notice.Kind)), prepareTimeout)
 	defer cancel()
 	w, found, err := n.Webhook(q.tenant, q.to)
 	if err != nil {
@@ -250,15 +265,18 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 	if !found {
 		return nil // it was removed, and all that waited for it
 	}
-	body, err := n.buildNoticeBody(ctx, q.tenant, notice)
+	body, err := n.buildNoticeBody(preparing, q.tenant, notice)
 	if err != nil || body == nil {
 		return err
 	}
 	id, at := "msg_"+notice.ID, strconv.FormatInt(n.Now().Unix(), 10)
-	signature, err := n.signWebhook(ctx, q, w, id+"."+at+"."+string(body))
+	signature, err := n.signWebhook(preparing, q, w, id+"."+at+"."+string(body))
 	if err != nil {
 		return err
 	}
+
+	ctx, cancel = context.WithTimeout(ctx, postTimeout)
+	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("making the request: the URL is not well-formed")

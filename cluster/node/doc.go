@@ -11,6 +11,7 @@
 //	gate.go         one attempt on an account at a time; signals for those who wait
 //	view.go         reading the state; status and readiness
 //	module.go       what a node asks of its HSM or TPM
+//	queue*.go       the queue in which all of a request's work waits for a TPM; queue.go has the shares
 //	clients.go      authenticating clients and operators' sessions
 //	officers.go     the officers of managed tenants
 //	names.go        case folding of account names

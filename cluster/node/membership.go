@@ -57,6 +57,7 @@ func (n *Node) Run(ctx context.Context) error {
 		"removing expired notices":       n.removeExpiredNotices,
 		"correcting the cluster's time":  n.voteForClockCorrection,
 		"recording the cluster's uptime": n.recordUptime,
+		"logging the TPM's overload":     n.logOverload,
 		"sweeping accounts":              n.advanceSweeps,
 	} {
 		group.Go(func() error { return n.runPeriodically(working, task, run) })

@@ -45,8 +45,10 @@ type Members interface {
 
 // Config is what a Node is made of. Pool, Engine, Members, Body and NodeID are required.
 type Config struct {
-	NodeID  string
-	Pool    Module
+	NodeID string
+	Pool   Module
+	// Queue is that of a TPM, if the engine shares it. Otherwise New makes one. It stays nil for other modules.
+	Queue   *ModuleQueue
 	Engine  cluster.Engine
 	Members Members
 	// Body writes a notice as the receiver of a webhook reads it, and the reader of a stream. It must not keep the secret,
@@ -149,6 +151,12 @@ func New(c Config) (*Node, error) {
 	}
 	if c.Hooks == nil {
 		c.Hooks = SetHooks(c.Machine)
+	}
+	if c.Queue == nil {
+		c.Queue = NewModuleQueue(c.Pool)
+	}
+	if c.Queue != nil {
+		c.Pool = queuedModule{c.Pool, c.Queue}
 	}
 	return &Node{
 		Config:           c,

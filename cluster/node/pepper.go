@@ -50,6 +50,11 @@ func (n *Node) Peppers(ctx context.Context, messages ...[]byte) ([][]byte, error
 	return n.computePepperMACs(ctx, r.Version, messages)
 }
 
+// PeppersOfVersion is PepperOfVersion for several messages, in one call to the module.
+func (n *Node) PeppersOfVersion(ctx context.Context, version uint32, messages [][]byte) ([][]byte, error) {
+	return n.computePepperMACs(ctx, version, messages)
+}
+
 func (n *Node) computePepperMACs(ctx context.Context, version uint32, messages [][]byte) (macs [][]byte, err error) {
 	if err := n.requireKeySet(ctx, version); err != nil {
 		return nil, err

@@ -27,9 +27,10 @@ type Attempt struct {
 	Account        string
 	IdempotencyKey string // empty: none
 
-	// AwaitTurn waits until the module has time for the attempt, or refuses it; nil: it needn't wait. Run calls it at most once, and
-	// before anything is compared: a later refusal would be a guess for free.
-	AwaitTurn func(*account.State) (leave func(), err error)
+	// AwaitTurn waits until the module has time for the attempt, or refuses it; nil: it needn't wait. Run calls it before anything
+	// is compared, whatever the account has: a later refusal would be a guess for free. isRepeat says that the request was
+	// answered before, so nothing will be compared.
+	AwaitTurn func(state *account.State, isRepeat bool) (leave func(), err error)
 }
 
 // Proof is what somebody shows in an attempt. A Proof is for one call of Run.
@@ -60,15 +61,13 @@ type Verdict struct {
 
 // Run evaluates a proof and commits the command: see Node.Attempt. A refusal is a result and no error.
 func (a Attempt) Run(ctx context.Context, proof Proof) (v Verdict, err error) {
-	mustWait := a.AwaitTurn != nil
 	evaluate := func(state *account.State, cmd *account.Command) error {
-		if mustWait && !state.Answered(cmd.Request, cmd.Time) { // the code of a repeated request is spent, so it must get its answer
-			leave, err := a.AwaitTurn(state)
+		if a.AwaitTurn != nil {
+			leave, err := a.AwaitTurn(state, state.Answered(cmd.Request, cmd.Time))
 			if err != nil {
 				return err
 			}
 			defer leave()
-			mustWait = false
 		}
 		cmd.Strict = true
 		err := evaluation{a, state, cmd}.fillCommand(ctx, proof)
@@ -122,6 +121,24 @@ func (e evaluation) setCodeMAC(ctx context.Context, text string) (err error) {
 // TypedMAC returns the MAC under the pepper that stands for a typed text in a command; nil without an Idempotency-Key.
 func (a Attempt) TypedMAC(ctx context.Context, text string) ([]byte, error) {
 	return a.computeTypedMAC(ctx, 0, text)
+}
+
+// PepperWithTypedMAC returns the MAC of a message under the pepper, and the TypedMAC of a text. It takes one call of the
+// module, so a TPM loads the pepper once.
+func (a Attempt) PepperWithTypedMAC(ctx context.Context, message []byte, text string) (mac, typedMAC []byte, err error) {
+	messages := [][]byte{message}
+	if typedMessage := a.TypedMessage(text); typedMessage != nil {
+		messages = append(messages, typedMessage)
+	}
+
+	macs, err := a.Node.Peppers(ctx, messages...)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(macs) > 1 {
+		typedMAC = macs[1][:account.MinCodeMAC]
+	}
+	return macs[0], typedMAC, nil
 }
 
 func (a Attempt) computeTypedMAC(ctx context.Context, key uint32, text string) ([]byte, error) {

@@ -56,19 +56,24 @@ type PasswordAndCode struct {
 	Codes      []otp.Code // with which the text may end
 	Credential string     // whose codes alone count; empty: all
 
-	repeat []byte // the MAC of Text, which is the same on every state
+	repeat, typedMAC []byte // the MACs of Text, which are the same on every state
 }
 
 func (p *PasswordAndCode) textForRunToMAC() (string, bool) { return p.Text, true }
 
 func (p *PasswordAndCode) evaluate(ctx context.Context, e evaluation) error {
 	if p.repeat == nil {
-		mac, err := e.Node.Pepper(ctx, message.New("strongroom/repeat/v1", e.Caller.Tenant, e.Account, p.Text))
+		repeatMessage := message.New("strongroom/repeat/v1", e.Caller.Tenant, e.Account, p.Text)
+		mac, typedMAC, err := e.PepperWithTypedMAC(ctx, repeatMessage, p.Text)
 		if err != nil {
 			return err
 		}
-		p.repeat = mac[:account.RepeatSize]
+		p.repeat, p.typedMAC = mac[:account.RepeatSize], typedMAC
 	}
+	if !e.state.Answered(e.cmd.Request, e.cmd.Time) { // a retry may need the MAC under an earlier pepper
+		e.cmd.CodeMAC = p.typedMAC
+	}
+
 	e.cmd.Enter = &account.Enter{Combined: true, Repeat: p.repeat, MACs: max(node.AttemptMACs(e.cmd), 1)}
 	if err := e.checkPasskeyRequired(); err != nil {
 		return err

@@ -67,7 +67,12 @@ func (e evaluation) compareEnteredCodes(ctx context.Context, credential string, 
 			candidates[i].Spent = account.MaxCounter // a device can't be the second factor for itself
 		}
 	}
-	m, matches, err := e.matchOrDecoy(ctx, candidates, hsm.Attempt{Codes: codes, Sent: sent, Typed: e.TypedMessage(typed)})
+
+	request := hsm.Attempt{Codes: codes, Sent: sent}
+	if e.cmd.CodeMAC == nil {
+		request.Typed = e.TypedMessage(typed)
+	}
+	m, matches, err := e.matchOrDecoy(ctx, candidates, request)
 	e.cmd.Enter.Matches = matches
 	recordSentMatches(e.cmd.Enter, live, m)
 	return err

@@ -30,6 +30,7 @@ type facts struct {
 	rotation  rotationFacts
 	retention retentionFacts
 	upkeep    []node.UpkeepFailure
+	overload  []node.Overload // the most frequent first
 
 	lastBackup   *node.LastBackup // nil: this node has no schedule
 	otherHistory error            // see node.Node.CheckSameHistory
@@ -68,7 +69,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
 		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, minFreeBytes: engine.MinFreeBytes, refused: m.refused.list(),
 		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
-		upkeep: status.UpkeepFailures,
+		upkeep: status.UpkeepFailures, overload: m.node.Queue.RecentOverload(),
 		hasTPM: status.Info.Kind == "tpm",
 	}
 	if faults := m.machineFaults.Load(); faults != nil {

@@ -36,6 +36,7 @@ var troubleRules = []struct {
 	{cause: "deletion-stalled", find: checkDeletionRuns},
 	{cause: "witness-fails", find: findFailingWitnesses},
 	{cause: "module-slow", find: checkModuleLatency},
+	{cause: "module-overloaded", find: checkModuleOverload},
 	{cause: "clock-off", find: checkClockOffset},
 	{cause: "clock-steps", find: checkClockSteps},
 	{cause: "machine-fault", find: findMachineFaults},

@@ -45,10 +45,11 @@ func (l *Listener) Count() (strangers, clients int) {
 // Conn is a connection that a Listener has accepted.
 type Conn struct {
 	net.Conn
-	listener *Listener
-	from     netip.Prefix
-	timeout  *time.Timer // of a stranger
-	sentData atomic.Bool
+	listener  *Listener
+	from      netip.Prefix
+	timeout   *time.Timer // of a stranger
+	sentData  atomic.Bool
+	isExcused atomic.Bool
 
 	mu     sync.Mutex
 	closed bool
@@ -129,6 +130,12 @@ func (c *Conn) PromoteToClient(party string) bool {
 	}
 	return ok
 }
+
+// Excuse notes that the server has ended the connection's handshake for a reason of its own.
+func (c *Conn) Excuse() { c.isExcused.Store(true) }
+
+// IsExcused reports whether Excuse was called.
+func (c *Conn) IsExcused() bool { return c.isExcused.Load() }
 
 // HasSentData reports whether the other end has sent something, and not only looked whether the port is open.
 func (c *Conn) HasSentData() bool { return c.sentData.Load() }

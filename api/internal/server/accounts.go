@@ -125,6 +125,7 @@ func (a *API) deleteAccount(ctx context.Context, c *call, _ *none) (*wire.Answer
 // the link in the notice about it. It compares the submitted token with that of each of the account's active veto
 // links.
 func (a *API) vetoByLinkToken(ctx context.Context, c *call, r *wire.Veto) (*wire.Answer, error) {
+	setWorkClass(ctx, node.LinkWork)
 	result, err := a.runTypedAttempt(ctx, c, r.LinkToken.Reveal(), func(state *account.State, cmd *account.Command) error {
 		q := &account.Veto{}
 		if cmd.Veto != nil {

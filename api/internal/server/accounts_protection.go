@@ -248,6 +248,7 @@ func (a *API) undoProtection(ctx context.Context, c *call, typed wire.Secret) (*
 	var settings *hsm.Secret
 	defer func() { settings.Destroy() }()
 
+	setWorkClass(ctx, node.LinkWork)
 	result, err := a.runTypedAttempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) (err error) {
 		q := &account.Unprotect{}
 		if cmd.Unprotect != nil {

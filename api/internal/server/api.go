@@ -54,19 +54,18 @@ type API struct {
 	beginShutdown  context.CancelFunc
 	caughtUp       atomic.Bool // the state has been up to date once since the node started
 
-	bodyQuota          limit.Quota  // requests whose body is on its way
-	anonymousQuota     limit.Quota  // requests of routes that need no certificate
-	longPollQuota      limit.Quota  // requests that wait for something to happen
-	subscriberQuota    limit.Quota  // long polls for each account, and streams of notices for each tenant
-	requestQuota       limit.Quota  // all other requests
-	delayQuota         limit.Quota  // answers to suspected guesses that are being delayed
-	chip               *limit.Queue // the queue for the TPM; nil for other modules, which work in parallel
-	guesses            attempt.GuessCounter
-	auditorLimit       auditorRateLimit
-	exportLimit        auditorRateLimit // separate from auditorLimit, so that exports can't block a renewal
-	readiness          readinessCache
-	identityCache      memo.Memo[identityLookup] // by certificate
-	lastRefusalWarning memo.Memo[time.Time]      // when each refused client was last logged, by identity
+	bodyQuota       limit.Quota // requests whose body is on its way
+	anonymousQuota  limit.Quota // requests of routes that need no certificate
+	longPollQuota   limit.Quota // requests that wait for something to happen
+	subscriberQuota limit.Quota // long polls for each account, and streams of notices for each tenant
+	requestQuota    limit.Quota // all other requests
+	delayQuota      limit.Quota // answers to suspected guesses that are being delayed
+	guesses         attempt.GuessCounter
+	auditorLimit    auditorRateLimit
+	exportLimit     auditorRateLimit // separate from auditorLimit, so that exports can't block a renewal
+	readiness       readinessCache
+	identityCache   memo.Memo[identityLookup] // by certificate
+	lastWarnings    memo.Memo[time.Time]      // see isWarningDue
 }
 
 // New makes the handler. It does no I/O.
@@ -88,9 +87,6 @@ func New(c Config, specifications Specifications) (*API, error) {
 		backupQuota:     limit.Quota{Max: maxBackups},
 		activityTurn:    make(chan struct{}, 1),
 		guesses:         attempt.GuessCounter{Limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
-	}
-	if c.Node.Pool.Info().Kind == "tpm" {
-		a.chip = &limit.Queue{}
 	}
 
 	a.health = health.NewMonitor(c.Node, a.isWellFormedIdentity)

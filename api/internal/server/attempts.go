@@ -6,16 +6,13 @@ import (
 	"time"
 
 	"strongroom.internal/api/internal/attempt"
+	"strongroom.internal/api/internal/patience"
 	"strongroom.internal/cluster/account"
 )
 
-const (
-	// guessPause is the extra delay of an answer to a suspected guess.
-	guessPause = 2 * time.Second
-	// maxPaused is the maximum number of answers that are delayed at once, which limits their memory. Further answers
-	// aren't delayed.
-	maxPaused = 4096
-)
+// maxPaused is the maximum number of answers that are delayed at once, which limits their memory. Further answers
+// aren't delayed.
+const maxPaused = 4096
 
 func (a *API) newAttempt(c *call) attempt.Attempt {
 	return attempt.Attempt{Node: a.node, Caller: c.Caller, Account: c.Account, IdempotencyKey: c.IdempotencyKey}
@@ -25,12 +22,19 @@ func (a *API) newAttempt(c *call) attempt.Attempt {
 // accounts of the tenant.
 func (a *API) runAttempt(ctx context.Context, c *call, proof attempt.Proof) (account.Result, error) {
 	judged := a.newAttempt(c)
-	if a.chip != nil {
-		judged.AwaitTurn = func(state *account.State) (func(), error) { return a.chip.Enter(ctx, attemptLane(c.Identity, state)) }
-		defer a.reportModuleWait(ctx, c.Identity)
+	if a.node.Queue != nil {
+		judged.AwaitTurn = func(state *account.State, isRepeat bool) (func(), error) {
+			leave, err := a.awaitAttemptsTurn(ctx, state, isRepeat)
+			if err == nil && !isRepeat {
+				c.finisher.ignoreCaller()
+			}
+			return leave, err
+		}
+		defer a.reportModuleWait(exchangeFromContext(ctx))
 	}
 
 	verdict, err := judged.Run(ctx, proof)
+	c.finisher.followCaller()
 	c.position = verdict.Position
 	recordCommandEffect(ctx, verdict.Result, err)
 	if errors.Is(err, attempt.ErrPasskeyRequired) {
@@ -56,17 +60,19 @@ func (a *API) runTypedAttempt(ctx context.Context, c *call, text string, evaluat
 	return a.runAttempt(ctx, c, attempt.Typed{Text: text, Evaluate: evaluate})
 }
 
-// delayAnswer holds a request's answer back for guessPause, to slow down guessing. It returns at once if too many
-// answers are being held back already.
+// delayAnswer holds an answer back until patience.GuessPause after the request's arrival, to slow down guessing. It
+// returns at once if too many answers are being held back already.
 func (a *API) delayAnswer(ctx context.Context, tenant string) {
 	leave, ok := a.delayQuota.Enter(tenant)
 	if !ok {
 		return
 	}
 	defer leave()
-	exchangeFromContext(ctx).releaseSlot() // its slot is for somebody else
+
+	e := exchangeFromContext(ctx)
+	e.releaseSlot() // its slot is for somebody else
 	select {
-	case <-time.After(guessPause):
+	case <-time.After(patience.GuessPause - time.Since(e.arrived)):
 	case <-ctx.Done():
 	}
 }

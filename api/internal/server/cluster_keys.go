@@ -16,6 +16,7 @@ import (
 )
 
 func (a *API) nextCeremonyStep(ctx context.Context, c *call, r *wire.SafeReport) (*wire.SafeTask, error) {
+	setWorkClass(ctx, node.BulkWork)
 	report := node.SafeReport{Roster: r.Roster, Versions: r.Versions, Signature: r.Signature, Refused: r.Refused, Label: nodeSafeLabel(r.Label)}
 	if r.Wrapped != nil {
 		report.Wrapped = (*node.WrappedKeys)(r.Wrapped)

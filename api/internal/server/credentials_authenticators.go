@@ -35,6 +35,7 @@ func (a *API) addAuthenticator(ctx context.Context, c *call, r *wire.NewCredenti
 			"must have no other field with uri, which already contains the parameters")
 	}
 
+	setWorkClass(ctx, node.BulkWork)
 	typed := r.Authenticator.URI.Reveal()
 	uri, err := otp.ParseURI(typed)
 	if err != nil {
@@ -174,6 +175,9 @@ func (a *API) resynchroniseAuthenticator(ctx context.Context, c *call, typed []w
 			return account.Result{}, err
 		}
 	}
+
+	ctx, end := a.allowFinishing(ctx, c)
+	defer end()
 	return a.runAttempt(ctx, c, &attempt.Resync{Codes: codes, Credential: c.ID})
 }
 

@@ -25,17 +25,19 @@ func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error
 
 	q := &account.MakeBackupCodes{SignIn: c.StepUp, MACs: account.BackupCodesInSet, Pepper: rotation.Version}
 	var shown []string
+	var messages [][]byte
 	for range account.BackupCodesInSet {
 		code, err := typed.NewBackupCode(a.node.Rand)
 		if err != nil {
 			return nil, err
 		}
 		defer code.Destroy()
-		mac, err := a.node.PepperOfVersion(ctx, q.Pepper, code.Message(c.Tenant, c.Account))
-		if err != nil {
-			return nil, err
-		}
-		q.Codes, shown = append(q.Codes, mac), append(shown, moveToWireSecret(code.Grouped()).Reveal())
+		messages = append(messages, code.Message(c.Tenant, c.Account))
+		shown = append(shown, moveToWireSecret(code.Grouped()).Reveal())
+	}
+
+	if q.Codes, err = a.node.PeppersOfVersion(ctx, q.Pepper, messages); err != nil {
+		return nil, err
 	}
 
 	answer, err := a.commitNewCredential(ctx, c, account.Command{MakeBackupCodes: q})

@@ -54,17 +54,13 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Se
 		return nil, err
 	}
 
-	digest, err := a.browserDigest(ctx, c, browser.Reveal())
+	browserMessage := account.BrowserMessage(c.Tenant, c.Account, browser.Reveal())
+	digest, mac, err := a.newAttempt(c).PepperWithTypedMAC(ctx, browserMessage, token.Reveal())
 	if err != nil {
 		return nil, err
 	}
 
 	check, err := a.checkBrowserToken(ctx, c, digest, token)
-	if err != nil {
-		return nil, err
-	}
-
-	mac, err := a.newAttempt(c).TypedMAC(ctx, token.Reveal())
 	if err != nil {
 		return nil, err
 	}

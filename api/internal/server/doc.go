@@ -12,6 +12,7 @@
 //	http_request.go   checks the body or query against the schema of its type, and writes the answer
 //	commands.go       commits the command that the row's function makes, and turns its result into an answer
 //	attempts.go       does that for a proof, through internal/attempt, which has the order of the checks
+//	http_chip.go      says how it waits for a TPM; internal/patience has the time limits
 //	http_problem.go   turns an error into a problem, through one table; http_missing.go explains not-found
 //
 // # Operations

@@ -176,7 +176,7 @@ func (d *document) add(tag string, o operation) *huma.Operation {
 		op.Parameters = append(op.Parameters, rulesParameter)
 	}
 	if o.takesServiceHeader() {
-		op.Parameters = append(op.Parameters, serviceParameter, passwordParameter, browserParameter)
+		op.Parameters = append(op.Parameters, serviceParameter, passwordParameter, browserParameter, sourceParameter)
 	}
 	if o.name == "verify" || o.name == "issue-token" {
 		op.Parameters = append(op.Parameters, addressParameter)
@@ -361,6 +361,11 @@ var (
 		Name: "Person-Browser", In: "header", Schema: &huma.Schema{Type: "string"},
 		Description: "The name of the user's browser, for a verification without a sign-in: up to 128 bytes, " +
 			"percent-encoded. From feature level 8 on, the account's history shows it.",
+	}
+	sourceParameter = &huma.Param{
+		Name: wire.SourceHeader, In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "Where the request comes from, such as a gateway or the user's address: up to 128 printable ASCII characters. " +
+			"A busy TPM divides your share of its time equally among your sources. It works for all operations.",
 	}
 	passwordParameter = &huma.Param{
 		Name: "Password-Verified", In: "header", Schema: &huma.Schema{Type: "string"},

@@ -4,87 +4,142 @@ import (
 	"context"
 	"crypto"
 	"crypto/tls"
+	"errors"
 	"io"
+	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/node"
 )
 
-// Limits and weights for the queue in which code checks and TLS handshakes wait for the TPM. The node's own signatures
-// and health checks don't queue, so they wait for two turns at most.
 const (
-	maxChipBacklog = time.Second     // of attempts; more are refused at once
-	maxChipWait    = 2 * time.Second // less than a client waits for one node
+	// An account with suspectFailures wrong codes in a row has its attempts queued as guesses. One typo isn't enough for
+	// that. Guesses still get a share of the TPM's time. Otherwise a stranger's would lock the owner out.
+	suspectFailures = 2
 
-	// An account with suspectFailures wrong codes in a row has its attempts queued in a separate, slower lane. One typo
-	// isn't enough for that. The lane still gets a share of the TPM's time. Otherwise a stranger's guesses would lock
-	// the owner out.
-	suspectFailures   = 2
-	suspectCost       = 10
-	maxSuspectBacklog = 250 * time.Millisecond
+	// repeatsSource is the lane of a client's requests that were answered before. Their codes are spent, so they must not
+	// be refused together with a flood of new ones. No header can name it, because it has a control character.
+	repeatsSource = "\nrepeats"
 
-	// A TLS handshake has this weight in the queue. The TPM has to sign it before the client is authenticated.
-	handshakeCost = 4
+	// maxSource bounds the header Request-Source, in bytes.
+	maxSource = 128
 
 	// moduleWaitStep is what Module-Wait is rounded down to, so that clients don't change nodes for less.
 	moduleWaitStep = 100 * time.Millisecond
 )
 
-var handshakeLane = limit.Lane{Cost: handshakeCost, RefuseAbove: readHeaderTimeout, MaxWait: readHeaderTimeout}
-
-// attemptLane returns the lane of the TPM's queue in which an authentication attempt waits. Each client has its own
-// lanes, so that an attacker at one front-end can't block sign-ins at another. Attempts for a name with many failures
-// get a lower priority. That applies whether or not the name has an account: otherwise, the waiting time would reveal
-// which names exist.
-func attemptLane(client string, state *account.State) limit.Lane {
-	if state != nil && state.Failures >= suspectFailures {
-		return limit.Lane{Name: client, Cost: suspectCost, RefuseAbove: maxSuspectBacklog, MaxWait: maxChipWait}
+// workClass returns the class in which an operation's requests wait for a TPM, unless its function chooses another.
+func (o operation) workClass() node.WorkClass {
+	if o.allowed&verifier != 0 {
+		return node.SignInWork
 	}
-	return limit.Lane{Name: client, Cost: 1, RefuseAbove: maxChipBacklog, MaxWait: maxChipWait}
+	return node.ChangeWork
 }
 
-// reportModuleWait sets the header Module-Wait to the expected wait for this node's TPM, in milliseconds. If it is
-// long, the client can send its next request to another node.
-func (a *API) reportModuleWait(ctx context.Context, client string) {
-	wait := a.chip.ExpectedWait(attemptLane(client, nil)).Truncate(moduleWaitStep)
-	exchangeFromContext(ctx).header.Set("Module-Wait", strconv.FormatInt(wait.Milliseconds(), 10))
+// describeWork says for whom a request uses the module, and how long it may wait for that.
+func describeWork(e *exchange, r *http.Request) *node.Work {
+	w := &node.Work{
+		Class: e.operation.workClass(), Client: e.caller.Identity,
+		Deadline: e.arrived.Add(patience.Wait), MaxBacklog: patience.Backlog,
+	}
+	if e.identified {
+		w.Source = readSource(r.Header)
+	}
+	if w.Class == node.ChangeWork && patience.MakesSeed(r.URL.Path, e.body) {
+		w.Deadline, w.MaxBacklog = e.arrived.Add(patience.SeedWait), patience.SeedWait
+	}
+	return w
 }
 
-// withQueuedHandshakes returns a TLS configuration whose handshakes wait in the TPM's queue, if the node's module is a
-// TPM.
+// readSource returns the header Request-Source. It ignores a malformed one, which must not keep anybody from signing in.
+func readSource(h http.Header) string {
+	source := h.Get(wire.SourceHeader)
+	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
+	if len(source) > maxSource || strings.ContainsFunc(source, isUnprintable) {
+		return ""
+	}
+	return source
+}
+
+// setWorkClass moves a request to another class of the TPM's queue. Call it before the request uses the module.
+func setWorkClass(ctx context.Context, class node.WorkClass) {
+	if w := exchangeFromContext(ctx).work; w != nil {
+		w.Class = class
+	}
+}
+
+// isSuspect reports whether attempts at a name wait as guesses. That doesn't depend on whether the name has an account.
+// Otherwise, the waiting time would reveal which names exist.
+func isSuspect(state *account.State) bool { return state != nil && state.Failures >= suspectFailures }
+
+// awaitAttemptsTurn is the attempt.Attempt.AwaitTurn of a request at a node with a TPM.
+func (a *API) awaitAttemptsTurn(ctx context.Context, state *account.State, isRepeat bool) (leave func(), err error) {
+	w := exchangeFromContext(ctx).work
+	if isRepeat {
+		w.Source = repeatsSource
+		return func() {}, nil // most repeats need nothing of the TPM, and the others queue when they do
+	}
+
+	if isSuspect(state) && w.Class != node.LinkWork {
+		w.Class, w.MaxBacklog = node.GuessWork, patience.GuessBacklog
+	}
+	return a.node.Queue.AwaitTurn(ctx)
+}
+
+// reportModuleWait sets the header Module-Wait to the time that the client's next code would wait for this node's TPM,
+// in milliseconds. If it is long, the client can ask another node.
+func (a *API) reportModuleWait(e *exchange) {
+	if e.work == nil {
+		return
+	}
+	next := &node.Work{Class: node.SignInWork, Client: e.work.Client, Source: e.work.Source}
+	wait := a.node.Queue.ExpectedWait(next).Truncate(moduleWaitStep)
+	e.header.Set("Module-Wait", strconv.FormatInt(wait.Milliseconds(), 10))
+}
+
+// withQueuedHandshakes returns a TLS configuration whose handshakes wait in the TPM's queue, if the node has one.
 func (a *API) withQueuedHandshakes(config *tls.Config) *tls.Config {
-	if a.chip == nil || config.GetCertificate == nil {
+	if a.node.Queue == nil || config.GetCertificate == nil {
 		return config
 	}
 
 	queued := config.Clone()
 	queued.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		w := &node.Work{
+			Class: node.ClientHandshakeWork, Deadline: time.Now().Add(patience.HandshakeWait), MaxBacklog: patience.HandshakeBacklog,
+		}
 		c, err := config.GetCertificate(hello)
 		if c == nil {
 			return nil, err
 		}
+
 		own := *c
-		if signer, ok := c.PrivateKey.(crypto.Signer); ok {
-			own.PrivateKey = &chipSigner{signer, a.chip}
+		if key, ok := c.PrivateKey.(crypto.Signer); ok {
+			conn := hello.Conn.(*limit.Conn)
+			own.PrivateKey = excusingSigner{a.node.Queue.QueueHandshake(conn.Conn, key, w), conn}
 		}
 		return &own, err
 	}
 	return queued
 }
 
-// chipSigner signs TLS handshakes after waiting in the TPM's queue.
-type chipSigner struct {
+// excusingSigner marks a connection whose handshake got no signature. Its client is not at fault, so it isn't counted
+// among those with a wrong certificate.
+type excusingSigner struct {
 	crypto.Signer
-	chip *limit.Queue
+	conn *limit.Conn
 }
 
-func (s *chipSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
-	leave, err := s.chip.Enter(context.Background(), handshakeLane)
-	if err != nil {
-		return nil, err
+func (s excusingSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+	signature, err := s.Signer.Sign(random, digest, opts)
+	if errors.Is(err, node.ErrOverloaded) || errors.Is(err, io.EOF) {
+		s.conn.Excuse()
 	}
-	defer leave()
-	return s.Signer.Sign(random, digest, opts)
+	return signature, err
 }

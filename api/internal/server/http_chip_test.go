@@ -1,47 +1,121 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/node"
-	"strongroom.internal/cluster/node/nodetest"
 	"strongroom.internal/hsm"
 )
 
-// tokenAsTPM is a token that says that it is a TPM.
-type tokenAsTPM struct{ node.Module }
+// tokenAsTPM is a token that says that it is a TPM. A test can hold its comparisons and its MACs under the pepper up.
+type tokenAsTPM struct {
+	node.Module
+	beforeCall atomic.Pointer[func(context.Context)]
+}
 
-func (m tokenAsTPM) Info() hsm.Info {
+func (m *tokenAsTPM) Info() hsm.Info {
 	info := m.Module.Info()
 	info.Kind = "tpm"
 	return info
 }
 
-func newRigWithChip(t *testing.T) *rig {
-	return newRigWith(t, func(c *node.Config) { c.Pool = tokenAsTPM{c.Pool} })
+func (m *tokenAsTPM) Match(ctx context.Context, a *hsm.Attempt) (hsm.Matched, error) {
+	m.runHook(ctx)
+	return m.Module.Match(ctx, a)
+}
+
+func (m *tokenAsTPM) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error) {
+	m.runHook(ctx)
+	return m.Module.Pepper(ctx, messages)
+}
+
+func (m *tokenAsTPM) runHook(ctx context.Context) {
+	if hook := m.beforeCall.Swap(nil); hook != nil {
+		(*hook)(ctx)
+	}
+}
+
+type chipRig struct {
+	*rig
+	chip *tokenAsTPM
+}
+
+func newRigWithChip(t *testing.T) chipRig {
+	t.Parallel() // most of the time is waiting
+	chip := &tokenAsTPM{}
+	return chipRig{newRigWith(t, func(c *node.Config) { chip.Module, c.Pool = c.Pool, chip }), chip}
 }
 
 // occupyChip takes both turns at the chip, until the result is called.
-func (r *rig) occupyChip(t *testing.T) (release func()) {
+func (r chipRig) occupyChip(t *testing.T) (release func()) {
 	t.Helper()
-	lane := limit.Lane{Name: "(test)", Cost: 1, MaxWait: time.Minute}
-	first, errFirst := r.api.chip.Enter(t.Context(), lane)
-	second, errSecond := r.api.chip.Enter(t.Context(), lane)
-	if err := errors.Join(errFirst, errSecond); err != nil {
-		t.Fatal(err)
+	takeTurn := func() func() {
+		leave, err := r.Queue.AwaitTurn(node.WithWork(t.Context(), &node.Work{Class: node.SignInWork, Client: "(test)"}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return leave
 	}
+	first, second := takeTurn(), takeTurn()
 	return func() { first(); second() }
 }
 
+// refusedClasses lists the classes in which the queue has refused something.
+func (r chipRig) refusedClasses() string {
+	var classes []string
+	for _, o := range r.Queue.TotalOverload() {
+		classes = append(classes, o.Class.String())
+	}
+	return strings.Join(classes, " ")
+}
+
+// abandonNextCall runs a request whose caller leaves as soon as the module has begun. It returns when the node knows that.
+func (r chipRig) abandonNextCall(t *testing.T, identity, path, body string) {
+	t.Helper()
+	ctx, leave := context.WithCancel(t.Context())
+	hook := func(inModule context.Context) {
+		leave()
+		select { // the node may ignore its caller, so it needn't ever end
+		case <-inModule.Done():
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	r.chip.beforeCall.Store(&hook)
+
+	request := httptest.NewRequestWithContext(ctx, http.MethodPost, path, strings.NewReader(body))
+	request.Header.Set("Idempotency-Key", "abandoned")
+	request.TLS = r.connectionState(t, identity)
+	r.api.ServeHTTP(httptest.NewRecorder(), request)
+	if ctx.Err() == nil {
+		t.Fatal("the request didn't use the module")
+	}
+}
+
+func (r chipRig) connectionState(t *testing.T, identity string) *tls.ConnectionState {
+	t.Helper()
+	leaf, err := x509.ParseCertificate(r.tls(t, identity).Certificates[0].Certificate[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}
+}
+
 func TestBusyChipRefusesCodesUncharged(t *testing.T) {
-	t.Parallel() // most of its time is waiting
 	r := newRigWithChip(t)
 	o := r.owner(t, wire.Policy{})
 	frontend := r.raw(t, "tenant/"+o.tenant+"/frontend/web")
@@ -77,55 +151,184 @@ func TestBusyChipRefusesCodesUncharged(t *testing.T) {
 	}
 }
 
+// Each request is also sent for a name without an account, and must be refused in the same way.
+func TestEachUseOfTheChipWaitsInItsClass(t *testing.T) {
+	const uri = "otpauth://totp/x?secret=GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ"
+	for name, c := range map[string]struct{ route, body, class string }{
+		"a code":               {"POST /verifications", `{"code":"123456"}`, "sign-in"},
+		"a password with code": {"POST /verifications", `{"password_and_code":"secret123456"}`, "sign-in"},
+		"an app password":      {"POST /verifications", `{"app_password":"abcdefghijkmnpqr"}`, "sign-in"},
+		"a browser":            {"POST /verifications", `{"browser":"0123456789abcdef0123","browser_token":"made-up"}`, "sign-in"},
+		"a veto":               {"POST /vetoes", `{"link_token":"abcdefghijklmnopqrstuvwxyz234567"}`, "link"},
+		"protection off":       {"PUT /protection", `{"mode":"off","link_token":"abcdefghijklmnopqrstuvwxyz234567"}`, "link"},
+		"a phone":              {"POST /credentials", `{"phone":{"number":"+12025550123"}}`, "change"},
+		"an import":            {"POST /credentials", `{"authenticator":{"uri":"` + uri + `"}}`, "import"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRigWithChip(t)
+			o := r.owner(t, wire.Policy{})
+			frontend := r.raw(t, "tenant/"+o.tenant+"/frontend/web")
+			send(t, frontend, "GET https://"+r.addr+"/readyz", "") // the handshake needs the chip too
+			defer r.occupyChip(t)()
+
+			var requests sync.WaitGroup
+			for _, account := range []string{o.name, "nobody"} {
+				requests.Go(func() {
+					target := strings.Replace(c.route, " ", " https://"+r.addr+"/v1/accounts/"+account, 1)
+					got := send(t, frontend, target, c.body, "Idempotency-Key", "1")
+					if got.problem() != "overloaded" || got.header.Get("Module-Wait") == "" {
+						t.Errorf("for %s: %+v", account, got)
+					}
+				})
+			}
+			requests.Wait()
+			if got := r.refusedClasses(); got != c.class {
+				t.Errorf("it waited as %q, want %q", got, c.class)
+			}
+		})
+	}
+}
+
 func TestGuessedNamesChangeTheirLaneWithOrWithoutAnAccount(t *testing.T) {
 	r := newRig(t)
 	o := r.owner(t, wire.Policy{})
-	isSuspect := func(name string) bool {
+	waitsAsGuess := func(name string) bool {
 		state, err := r.Account(o.tenant, name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return attemptLane("web", state) != attemptLane("web", nil)
+		return isSuspect(state)
 	}
 	for _, name := range []string{o.name, "nobody"} {
 		for i, want := range []bool{false, true} {
 			expect(t, wire.Wrong)(o.Verify(t.Context(), name, wire.Verification{Code: wire.NewSecret(fmt.Sprintf("%06d", i))}))
-			if got := isSuspect(name); got != want {
+			if got := waitsAsGuess(name); got != want {
 				t.Errorf("%s is in the slow lane after %d wrong codes: %v, want %v", name, i+1, got, want)
 			}
 		}
 	}
 	expect(t, wire.Accepted)(o.Verify(t.Context(), o.name, wire.Verification{Code: o.code(0)}))
-	if isSuspect(o.name) {
+	if waitsAsGuess(o.name) {
 		t.Error("a right code leaves the account in the slow lane")
 	}
 }
 
-func TestHandshakesWaitForTheirTurnAtTheChip(t *testing.T) {
+func TestRefusalNamesTheClassTheClientAndTheSource(t *testing.T) {
 	r := newRigWithChip(t)
-	config, connected := r.tls(t, ""), make(chan error, 1)
-	connect := func() {
-		c, err := tls.Dial("tcp", r.addr, config)
-		if err == nil {
-			err = c.Close()
-		}
-		connected <- err
+	o := r.owner(t, wire.Policy{})
+	for i := range suspectFailures {
+		expect(t, wire.Wrong)(o.Verify(t.Context(), o.name, wire.Verification{Code: wire.NewSecret(fmt.Sprintf("%06d", i))}))
 	}
-	connect() // the lane learns how long a turn takes
-	if err := <-connected; err != nil {
+	defer r.occupyChip(t)()
+
+	var requests sync.WaitGroup
+	for i := range 30 {
+		requests.Go(func() {
+			name := map[bool]string{true: o.name, false: fmt.Sprint("user", i)}[i == 0]
+			_, err := o.Verify(client.WithSource(t.Context(), "10.0.0.0/8 10.0.0.7"), name, wire.Verification{Code: o.code(0)})
+			if !errors.Is(err, client.ErrOverloaded) || !errors.Is(err, client.ErrUnavailable) {
+				t.Errorf("got %v, want ErrOverloaded and ErrUnavailable", err)
+			}
+		})
+	}
+	requests.Wait()
+
+	if got := r.refusedClasses(); got != "sign-in guess" {
+		t.Errorf("refused: %s", got)
+	}
+	troubles, err := r.api.Troubles(t.Context())
+	at := slices.IndexFunc(troubles, func(t wire.Trouble) bool { return t.Cause == "module-overloaded" })
+	if err != nil || at < 0 {
+		t.Fatalf("the status has %+v, %v", troubles, err)
+	}
+	if want := regexp.MustCompile(`refused 30 requests .* sign-ins from spiffe://.*/frontend/\S+ \(source "10.0.0.7"\)`); !want.MatchString(troubles[at].Text) {
+		t.Errorf("the status says %q", troubles[at].Text)
+	}
+
+	page := httptest.NewRecorder()
+	r.api.Metrics().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	if want := regexp.MustCompile(`strongroom_module_refusals_total{client="frontend/[^/"]+",work="sign-in"} 29`); !want.Match(page.Body.Bytes()) {
+		t.Errorf("the metrics lack %v", want)
+	}
+}
+
+func TestBusyChipRefusesHandshakesAsOverload(t *testing.T) {
+	r := newRigWithChip(t)
+	c, err := client.New(client.Config{Nodes: []string{r.addr}, TLS: r.tls(t, ""), AttemptTimeout: time.Minute})
+	if err != nil {
 		t.Fatal(err)
 	}
+	defer c.Close()
+
 	release := r.occupyChip(t)
-	before := r.api.chip.ExpectedWait(handshakeLane)
-	go connect()
-	nodetest.Eventually(t, func() error {
-		if r.api.chip.ExpectedWait(handshakeLane) == before {
-			return errors.New("no handshake waits")
-		}
-		return nil
-	})
-	release()
-	if err := <-connected; err != nil {
-		t.Error(err)
+	if err := c.Livez(client.WithOneRound(t.Context())); !errors.Is(err, client.ErrOverloaded) {
+		t.Errorf("a busy chip: %v", err)
 	}
+	if got := r.refusedClasses(); got != "client-handshake" {
+		t.Errorf("refused: %s", got)
+	}
+	release()
+
+	if err := c.Livez(t.Context()); err != nil {
+		t.Errorf("an idle chip: %v", err)
+	}
+	if count := r.api.metrics.refusedHandshakes.Load(); count > 0 {
+		t.Errorf("%d handshakes count as their client's fault", count)
+	}
+}
+
+func TestBegunCheckIsStoredForTheRetry(t *testing.T) {
+	r := newRigWithChip(t)
+	o := r.owner(t, wire.Policy{})
+	identity, code := "tenant/"+o.tenant+"/frontend/web", o.code(0)
+
+	r.abandonNextCall(t, identity, "/v1/accounts/alice/verifications", `{"code":"`+code.Reveal()+`"}`)
+
+	retry := client.WithIdempotencyKey(t.Context(), "abandoned")
+	answer := expect(t, wire.Accepted)(r.client(t, identity).Verify(retry, o.name, wire.Verification{Code: code}))
+	if !answer.Replayed {
+		t.Error("the retry was checked again")
+	}
+}
+
+func TestAbandonedWorkIsNotStoredIfItsAnswerMatters(t *testing.T) {
+	for name, c := range map[string]struct{ path, body string }{
+		"backup codes": {"/credentials", `{"backup_codes":true}`},
+		"a browser":    {"/verifications", `{"browser":"0123456789abcdef0123","browser_token":"made-up"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRigWithChip(t)
+			o := r.owner(t, wire.Policy{})
+			identity := "tenant/" + o.tenant + "/frontend/web"
+			before := r.countEntriesOfTenant(t, o.tenant)
+
+			r.abandonNextCall(t, identity, "/v1/accounts/alice"+c.path, c.body)
+
+			if after := r.countEntriesOfTenant(t, o.tenant); after != before {
+				t.Errorf("the log has %d more entries", after-before)
+			}
+		})
+	}
+}
+
+func (r chipRig) countEntriesOfTenant(t *testing.T, tenant string) (count int) {
+	t.Helper()
+	if err := r.Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	status, err := r.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for i := range status.LogSize {
+		entry, err := r.api.readLogEntry(t.Context(), i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if entry.Tenant == tenant && entry.Account != "" {
+			count++
+		}
+	}
+	return count
 }

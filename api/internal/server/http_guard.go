@@ -17,6 +17,7 @@ import (
 // exchange holds the state of one HTTP request and its outcome, for logs and metrics.
 type exchange struct {
 	requestID      string
+	arrived        time.Time
 	header         http.Header // of the answer
 	operation      *operation  // nil while none matched
 	caller         node.Caller
@@ -29,6 +30,8 @@ type exchange struct {
 	status         int
 	hadEffect      bool   // a command has done something
 	releaseQuota   func() // gives the request's slot back; nil: it has none
+
+	work *node.Work // its place in the TPM's queue; nil for other modules
 }
 
 // releaseSlot gives the request's slot in its quota back, if it has one.
@@ -76,8 +79,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serveAndReco
 
 // serveAndRecord gives a request an id, routes it, and records what became of it.
 func (a *API) serveAndRecord(mux *http.ServeMux, rw http.ResponseWriter, r *http.Request) {
-	start := time.Now()
-	e := &exchange{requestID: requestIDOrRandom(r.Header), header: rw.Header()}
+	e := &exchange{requestID: requestIDOrRandom(r.Header), arrived: time.Now(), header: rw.Header()}
 	w := &statusRecorder{ResponseWriter: rw, e: e}
 	h := rw.Header()
 	h["X-Request-Id"] = []string{e.requestID}
@@ -95,7 +97,7 @@ func (a *API) serveAndRecord(mux *http.ServeMux, rw http.ResponseWriter, r *http
 				a.respondWithProblem(w, r, err)
 			}
 		}
-		a.countAndLogRequest(r, e, time.Since(start))
+		a.countAndLogRequest(r, e, time.Since(e.arrived))
 	}()
 
 	if err := validatePath(r); err != nil {
@@ -187,6 +189,11 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 		r = r.WithContext(ctx)
 	}
 
+	if a.node.Queue != nil {
+		e.work = describeWork(e, r)
+		r = r.WithContext(node.WithWork(r.Context(), e.work))
+	}
+
 	if e.mustSeeEarlierWrites() {
 		a.node.TrySync(r.Context())
 	}
@@ -265,6 +272,8 @@ func (a *API) countAndLogRequest(r *http.Request, e *exchange, took time.Duratio
 	switch {
 	case e.problem == internalKind.name:
 		level = a.log.Error
+	case errors.Is(e.err, node.ErrOverloaded): // the node sums these up once a minute
+	case errors.Is(e.err, errOverloaded) && !a.isWarningDue("overload"):
 	case e.status >= 500:
 		level = a.log.Warn
 	case errors.Is(e.err, errForbidden):

@@ -139,11 +139,18 @@ func (a *API) warnOfRefusedClient(c node.Caller, err error) {
 	if !errors.Is(err, node.ErrRestored) && (c.Identity == "" || !errors.Is(err, node.ErrUnknownClient)) {
 		return
 	}
-	if last, found := a.lastRefusalWarning.Find([]byte(c.Identity)); found && time.Since(last) < time.Minute {
-		return
+	if a.isWarningDue("client " + c.Identity) {
+		a.log.Warn("a client is refused; `strongroom client list` shows its state", "error", err)
 	}
-	a.lastRefusalWarning.Keep([]byte(c.Identity), time.Now())
-	a.log.Warn("a client is refused; `strongroom client list` shows its state", "error", err)
+}
+
+// isWarningDue is true once a minute for each subject.
+func (a *API) isWarningDue(subject string) bool {
+	if last, found := a.lastWarnings.Find([]byte(subject)); found && time.Since(last) < time.Minute {
+		return false
+	}
+	a.lastWarnings.Keep([]byte(subject), time.Now())
+	return true
 }
 
 // refreshIdentity looks a connection's client up again. A client's open connections share the result for

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"net/http"
+	"path"
 	"runtime"
 	"slices"
 	"strconv"
@@ -198,6 +199,10 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- m
 	}
 
+	for _, m := range listOverloadMetrics(c.a.node.Queue.TotalOverload()) {
+		ch <- m
+	}
+
 	for _, m := range listRecoveryMetrics(recovery) {
 		ch <- m
 	}
@@ -218,6 +223,25 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- nodeMetric{"ready", "1 for each check that passes. A node verifies codes only if all do.", gauge, boolToFloat(check.Err == nil)}.
 			withLabels(prometheus.Labels{"check": check.Name})
 	}
+}
+
+// listOverloadMetrics counts what a TPM had no time for. A client's label is its role and its name, without its tenant.
+func listOverloadMetrics(all []node.Overload) (metrics []prometheus.Metric) {
+	type series struct{ work, client string }
+	counts := map[series]float64{{node.SignInWork.String(), ""}: 0} // so that a node without refusals has the metric too
+	for _, o := range all {
+		client := ""
+		if o.Client != "" {
+			client = path.Base(path.Dir(o.Client)) + "/" + path.Base(o.Client)
+		}
+		counts[series{o.Class.String(), client}] += float64(o.Refused)
+	}
+
+	for s, count := range counts {
+		m := nodeMetric{"module_refusals_total", "Requests and TLS handshakes for which the node's TPM had no time.", counter, count}
+		metrics = append(metrics, m.withLabels(prometheus.Labels{"work": s.work, "client": s.client}))
+	}
+	return metrics
 }
 
 func backupAgeSeconds(b *node.LastBackup) float64 {

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"strongroom.internal/api/internal/limit"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/node"
@@ -56,7 +55,7 @@ var problems = []problemKind{
 	{err: cluster.ErrClock, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1, detail: true},
 	{err: node.ErrUnavailable, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1},
 	{err: errOverloaded, name: "overloaded", status: 503, title: "This node is overloaded", effect: wire.EffectNone, retryAfter: 1},
-	{err: limit.ErrBusy, name: "overloaded", status: 503, title: "The TPM of this node is overloaded", effect: wire.EffectNone, retryAfter: 1},
+	{err: node.ErrOverloaded, name: "overloaded", status: 503, title: "The TPM of this node is overloaded", effect: wire.EffectNone, retryAfter: 1},
 	{err: errBackups, name: "overloaded", status: 503, title: "This node is already making a backup for you, or two for others: ask again when one is done", effect: wire.EffectNone, retryAfter: 60},
 	{err: errTooOften, name: "overloaded", status: 503, title: "Hourly limit reached: a node accepts 60 renewals and archive reports, and 60 exports, from each client", effect: wire.EffectNone, retryAfter: 60},
 	{err: node.ErrNotFound, name: "not-found", status: 404, title: "There is no such thing"},
@@ -192,6 +191,9 @@ func problemForError(err error) (wire.Problem, problemKind) {
 func (a *API) respondWithProblem(w http.ResponseWriter, r *http.Request, err error) {
 	p, kind := problemForError(err)
 	if e := exchangeFromContext(r.Context()); e != nil {
+		if errors.Is(err, node.ErrOverloaded) {
+			a.reportModuleWait(e)
+		}
 		if e.hadEffect {
 			p, kind = problemAfterEffect(p, kind)
 		}

@@ -34,6 +34,8 @@ type call struct {
 
 	createAccount bool // create the account together with its first credential
 
+	finisher *finisher // nil: an attempt ends with its caller
+
 	r        *http.Request
 	existed  bool   // nothing was created, so the status is 200 and not 201
 	position uint64 // Raft index of the request's newest command

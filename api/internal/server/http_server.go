@@ -35,7 +35,7 @@ func (s *Server) Run(ctx context.Context) error {
 	own := newHTTPServer(s.API, s.API.log)
 	own.RegisterOnShutdown(s.API.beginShutdown)
 	own.ConnState = func(c net.Conn, state http.ConnState) {
-		if t := c.(*tls.Conn); state == http.StateClosed && !t.ConnectionState().HandshakeComplete && t.NetConn().(*limit.Conn).HasSentData() {
+		if state == http.StateClosed && hasFailedHandshake(c.(*tls.Conn)) {
 			s.API.metrics.refusedHandshakes.Add(1)
 		}
 	}
@@ -74,6 +74,12 @@ func (s *Server) Run(ctx context.Context) error {
 		})
 	}
 	return group.Wait()
+}
+
+// hasFailedHandshake reports whether a client has tried a handshake in vain, for another reason than a busy TPM.
+func hasFailedHandshake(c *tls.Conn) bool {
+	raw := c.NetConn().(*limit.Conn)
+	return !c.ConnectionState().HandshakeComplete && raw.HasSentData() && !raw.IsExcused()
 }
 
 func newHTTPServer(h http.Handler, log hclog.Logger) *http.Server {

@@ -23,7 +23,7 @@ an account is answered like one with an account, and no proof is right for it.
 The same wrong code counts once until the next correct one. Passkeys, app passwords, backup codes and trusted browsers
 can't be guessed: wrong ones don't count, and correct ones work on a locked account.
 
-If a tenant has many wrong codes, an attacker may be guessing at many accounts. Then wrong codes are answered 2 seconds later,
+If a tenant has many wrong codes, an attacker may be guessing at many accounts. Then wrong codes are answered after 2 seconds,
 and so is the first correct one after a wrong one.
 
 A code works once in the whole cluster. These proofs can be sent again: an app password, a recovery key, and a signature
@@ -54,6 +54,12 @@ func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.
 	}
 	if err := a.refusePendingPhone(ctx, c, r.Credential); err != nil {
 		return nil, err
+	}
+
+	if mayShowSeed := r.Trust != nil && r.Trust.Device != nil; !mayShowSeed {
+		var end func()
+		ctx, end = a.allowFinishing(ctx, c)
+		defer end()
 	}
 
 	a.readOccasion(ctx, c, r.Address)

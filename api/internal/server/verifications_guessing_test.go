@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/api/internal/patience"
 	"strongroom.internal/api/wire"
 )
 
@@ -22,7 +23,7 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 		return time.Since(start)
 	}
 	for i := range 7 {
-		if d := took(fmt.Sprint("name", i), guess, wire.Wrong); d >= guessPause {
+		if d := took(fmt.Sprint("name", i), guess, wire.Wrong); d >= patience.GuessPause {
 			t.Errorf("wrong code %d is answered after %v: people make mistakes", i, d)
 		}
 	}
@@ -36,27 +37,27 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 	for i := range 2 {
 		for j := range 2 { // together more than there are slots for requests of one tenant
 			all.Go(func() {
-				if d := took(fmt.Sprint("other", i, j), guess, wire.Wrong); d < guessPause {
+				if d := took(fmt.Sprint("other", i, j), guess, wire.Wrong); d < patience.GuessPause {
 					t.Errorf("a wrong code too many is answered after %v", d)
 				}
 			})
 		}
-		for start := time.Now(); r.api.delayQuota.Taken() < 2*i+2 && time.Since(start) < guessPause; {
+		for start := time.Now(); r.api.delayQuota.Taken() < 2*i+2 && time.Since(start) < patience.GuessPause; {
 			time.Sleep(time.Millisecond)
 		}
 	}
 	if n := r.api.guesses.CountGuessedTenants(time.Now()); n != 1 {
 		t.Errorf("%d tenants have too many wrong codes, want one", n)
 	}
-	if d := took(o.name, wire.Verification{Code: o.code(-1)}, wire.Accepted); d >= guessPause {
+	if d := took(o.name, wire.Verification{Code: o.code(-1)}, wire.Accepted); d >= patience.GuessPause {
 		t.Errorf("a right code is answered after %v", d)
 	}
 	all.Wait()
 	took(o.name, guess, wire.Wrong)
-	if d := took(o.name, wire.Verification{Code: o.code(0)}, wire.Accepted); d < guessPause {
+	if d := took(o.name, wire.Verification{Code: o.code(0)}, wire.Accepted); d < patience.GuessPause {
 		t.Errorf("a right guess is answered after %v, and the attacker need not wait for wrong ones", d)
 	}
-	if d := took(o.name, wire.Verification{Code: o.code(1)}, wire.Accepted); d >= guessPause {
+	if d := took(o.name, wire.Verification{Code: o.code(1)}, wire.Accepted); d >= patience.GuessPause {
 		t.Errorf("the owner's next code is answered after %v", d)
 	}
 }

@@ -18,6 +18,7 @@
 // # Files
 //
 //	link.go         the listener, handshakes, and who is at the other end of each connection
+//	queue.go        the wait of an accepted handshake for a slow module
 //	address.go      ids and addresses of nodes
 //	shun.go         keeping out a leader that has served nobody
 //	request.go      the frames, kinds and errors of requests

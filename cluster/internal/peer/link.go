@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -34,7 +35,8 @@ const (
 	maxConnections   = 64          // that one node may open
 	helloTimeout     = time.Second // for the first message of a handshake
 	handshakeTimeout = 5 * time.Second
-	maxAddress       = 256 // bytes of a host:port
+	strangerWait     = 2 * time.Second // for a turn at a slow module; the rest of handshakeTimeout is for two signatures
+	maxAddress       = 256             // bytes of a host:port
 )
 
 // errPeerRefused: the other side is not the node that it should be.
@@ -54,6 +56,8 @@ type Config struct {
 	Logger      hclog.Logger
 	Timeout     time.Duration // for opening a connection for requests, and for writing one frame
 
+	// QueueHandshake, if set, wraps the certificate's key for each accepted connection: see cluster.Config.
+	QueueHandshake func(conn net.Conn, key crypto.Signer, isMember bool, deadline time.Time) crypto.Signer
 	// AddRoots, if set, adds to a copy of Roots for each handshake.
 	AddRoots func(*x509.CertPool) error
 	// CheckKey returns an error if a key (PKIX DER) is not that of the node. It is called for both directions.
@@ -79,6 +83,7 @@ type Link struct {
 	mu         sync.Mutex                     // guards what follows
 	conns      map[*trackedConn]struct{}      // open ones, of both directions
 	memberIPs  map[string]netip.Addr          // where this node reaches the others, by id
+	sourceIPs  map[string]netip.Addr          // from where the others have last connected, by id; it differs behind NAT
 	announced  map[string]string              // where the others say that they are, as host:port, by id
 	leaves     map[string]*x509.Certificate   // of the others, as this node has reached them
 	budgets    map[string]*semaphore.Weighted // of the requests of each other node: see serveRequests
@@ -130,6 +135,7 @@ func Listen(cfg Config) (*Link, error) {
 		closed:     make(chan struct{}),
 		conns:      map[*trackedConn]struct{}{},
 		memberIPs:  map[string]netip.Addr{},
+		sourceIPs:  map[string]netip.Addr{},
 		announced:  map[string]string{},
 		leaves:     map[string]*x509.Certificate{},
 		budgets:    map[string]*semaphore.Weighted{},
@@ -352,9 +358,11 @@ func (l *Link) reserveHandshake(from netip.Addr) (leave func(), ok bool) {
 
 // isMemberIP says whether a member has the address. The caller holds mu.
 func (l *Link) isMemberIP(a netip.Addr) bool {
-	for _, home := range l.memberIPs {
-		if home == a {
-			return true
+	for _, addresses := range []map[string]netip.Addr{l.memberIPs, l.sourceIPs} {
+		for _, address := range addresses {
+			if address == a {
+				return true
+			}
 		}
 	}
 	return false
@@ -391,7 +399,7 @@ func (l *Link) serve() {
 
 // logRefusal warns of one connection a second at most. Anybody can cause the error, and it may quote what they have sent.
 func (l *Link) logRefusal(c net.Conn, err error) {
-	if errors.Is(err, io.EOF) { // somebody has only looked whether the port is open
+	if errors.Is(err, io.EOF) || errors.Is(err, errNoTurn) { // a look whether the port is open, or the queue's business
 		return
 	}
 	l.refusals.Add(1)
@@ -411,6 +419,7 @@ func (l *Link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err e
 	defer cancel()
 	var id string
 	conf := l.baseTLSConfig()
+	signing := l.queueSignature(conf, raw)
 	conf.NextProtos = []string{ALPNRaft, ALPNForward}
 	conf.ClientAuth = tls.RequireAnyClientCert // and verifyCertificate does the rest
 	if err := raw.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
@@ -440,8 +449,12 @@ func (l *Link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err e
 	}
 	t := tls.Server(raw, conf)
 	if err := t.HandshakeContext(ctx); err != nil {
-		return nil, "", err
+		return nil, "", signing.explainFailure(err)
 	}
+
+	l.mu.Lock()
+	l.sourceIPs[id] = remoteIP(raw)
+	l.mu.Unlock()
 	c, err = l.trackConn(t, id, true)
 	return c, t.ConnectionState().NegotiatedProtocol, err
 }
@@ -479,6 +492,7 @@ func (l *Link) DisconnectNonMembers() {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.announced, func(id, _ string) bool { return gone(id) })
 	maps.DeleteFunc(l.memberIPs, func(id string, _ netip.Addr) bool { return gone(id) })
+	maps.DeleteFunc(l.sourceIPs, func(id string, _ netip.Addr) bool { return gone(id) })
 	maps.DeleteFunc(l.leaves, func(id string, _ *x509.Certificate) bool { return gone(id) })
 }
 

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -35,10 +36,13 @@ type Node struct {
 	config *config.Config
 	log    hclog.Logger
 	pool   node.Module
-	hooks  *node.Hooks // of Machine
+	queue  *node.ModuleQueue // nil unless the module is a TPM
+	hooks  *node.Hooks       // of Machine
 	node   *node.Node
 	chain  atomic.Pointer[[][]byte] // the node's certificate, leaf first
 	ready  atomic.Bool              // it can verify codes, as far as it knows without asking the others
+
+	identityKey atomic.Pointer[crypto.Signer] // nil until the module has found it
 
 	listener net.Listener // for other nodes; nil: the engine opens the port
 }
@@ -46,7 +50,7 @@ type Node struct {
 // NewNode takes over an open module: Close closes it. Set Identity before the engine is opened.
 func NewNode(cfg *config.Config, log hclog.Logger, pool node.Module) *Node {
 	m := &machine.Machine{}
-	return &Node{config: cfg, log: log, pool: pool, Machine: m, hooks: node.SetHooks(m)}
+	return &Node{config: cfg, log: log, pool: pool, queue: node.NewModuleQueue(pool), Machine: m, hooks: node.SetHooks(m)}
 }
 
 // loadTLSCredentials returns the node's certificate, with its key in the module, and the cluster's root.
@@ -57,14 +61,41 @@ func (n *Node) loadTLSCredentials() (func() (*tls.Certificate, error), *x509.Cer
 	}
 	n.chain.Store(&chain)
 	return func() (*tls.Certificate, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		signer, err := n.pool.Signer(ctx, hsm.KeyIdentity)
+		signer, err := n.findIdentityKey()
 		if err != nil {
 			return nil, fmt.Errorf("finding the identity key: %w", err)
 		}
 		return &tls.Certificate{Certificate: *n.chain.Load(), PrivateKey: signer}, nil
 	}, authority, nil
+}
+
+// findIdentityKey asks the module only until it has answered once. Otherwise each handshake would wait for a busy TPM
+// before it reaches the queue.
+func (n *Node) findIdentityKey() (crypto.Signer, error) {
+	if known := n.identityKey.Load(); known != nil {
+		return *known, nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	signer, err := n.pool.Signer(ctx, hsm.KeyIdentity)
+	if err == nil {
+		n.identityKey.Store(&signer)
+	}
+	return signer, err
+}
+
+// queuePeerHandshake is the engine's cluster.Config.QueueHandshake.
+func (n *Node) queuePeerHandshake(conn net.Conn, key crypto.Signer, isMember bool, deadline time.Time) crypto.Signer {
+	if n.queue == nil {
+		return key
+	}
+
+	work := &node.Work{Class: node.MemberHandshakeWork, Deadline: deadline}
+	if !isMember {
+		work.Class, work.MaxBacklog = node.PeerStrangerWork, time.Until(deadline)/2
+	}
+	return n.queue.QueueHandshake(conn, key, work)
 }
 
 // saveCertificateChain replaces the node's certificate, for all connections from now on.
@@ -110,16 +141,17 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 		Impostor: func(r cluster.Reader, node string, key []byte) (bool, error) {
 			return machine.State{Reader: r}.Impostor(node, key)
 		},
-		Members:      n.Identity.Members,
-		SnapshotMAC:  n.snapshotMAC,
-		Level:        machine.Known,
-		LastSigned:   audit.Head{Tree: signed.Tree, Size: signed.Size, Root: signed.Root},
-		Ready:        n.ready.Load,
-		Logger:       n.log.Named("cluster"),
-		Clock:        failpoint.Now,
-		Heartbeat:    n.config.Cluster.Heartbeat,
-		CacheBytes:   int64(n.config.Limits.CacheMiB) << 20,
-		MinFreeBytes: uint64(n.config.Limits.MinFreeMiB) << 20,
+		QueueHandshake: n.queuePeerHandshake,
+		Members:        n.Identity.Members,
+		SnapshotMAC:    n.snapshotMAC,
+		Level:          machine.Known,
+		LastSigned:     audit.Head{Tree: signed.Tree, Size: signed.Size, Root: signed.Root},
+		Ready:          n.ready.Load,
+		Logger:         n.log.Named("cluster"),
+		Clock:          failpoint.Now,
+		Heartbeat:      n.config.Cluster.Heartbeat,
+		CacheBytes:     int64(n.config.Limits.CacheMiB) << 20,
+		MinFreeBytes:   uint64(n.config.Limits.MinFreeMiB) << 20,
 	}, nil
 }
 
@@ -162,7 +194,8 @@ func (n *Node) openEngine(ctx context.Context) error {
 // initNode sets n.node. The engine must be open.
 func (n *Node) initNode(version string) (err error) {
 	c := node.Config{
-		NodeID: n.config.Node.ID, Pool: n.pool, Engine: n.Engine, Members: n.Engine, Machine: n.Machine, Hooks: n.hooks,
+		NodeID: n.config.Node.ID, Pool: n.pool, Queue: n.queue, Engine: n.Engine, Members: n.Engine,
+		Machine: n.Machine, Hooks: n.hooks,
 		Memory: &datadir.Memory{Dir: n.config.Node.DataDir}, Log: n.log.Named("node"), Version: version,
 		Body: api.NoticeBody, Now: failpoint.Now, NotesDir: n.config.Node.DataDir,
 		Addresses: node.Addresses{
