@@ -1,10 +1,17 @@
 package client_test
 
 import (
+	"context"
+	"crypto/tls"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
@@ -33,18 +40,89 @@ func TestClientMovesToTheNodeWhoseChipIsLeastBusy(t *testing.T) {
 	}
 }
 
-func TestBusyChipsEndOnlyAForwardedCall(t *testing.T) {
+func TestBusyChipsEndASignInAfterOneRound(t *testing.T) {
+	link := wire.NewSecret("token")
+	for name, c := range map[string]struct {
+		call      func(context.Context, *client.Client) (any, error)
+		isRetried bool
+	}{
+		"a code": {call: func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Verify(ctx, "alice", wire.Verification{})
+		}},
+		"a sign-in": {call: func(ctx context.Context, c *client.Client) (any, error) {
+			return c.BeginSignIn(ctx, "alice", wire.NewSignIn{})
+		}},
+		"a veto": {call: func(ctx context.Context, c *client.Client) (any, error) {
+			return c.Veto(ctx, "alice", wire.Veto{LinkToken: link})
+		}},
+		"any call with WithOneRound": {call: func(ctx context.Context, c *client.Client) (any, error) {
+			return c.GetAccount(client.WithOneRound(ctx), "alice")
+		}},
+		"an enrolment": {isRetried: true, call: func(ctx context.Context, c *client.Client) (any, error) {
+			return c.AddCredential(ctx, "alice", wire.NewCredential{})
+		}},
+	} {
+		busy := withModuleWait("1000", overloaded)
+		a, b := newNode(t, busy, accepted), newNode(t, busy, accepted)
+		_, err := c.call(t.Context(), connect(t, a, a.addr(), b.addr()))
+
+		requests := len(a.requests()) + len(b.requests())
+		isRefused := errors.Is(err, client.ErrUnavailable) && errors.Is(err, client.ErrOverloaded) && requests == 2
+		if c.isRetried && err != nil || !c.isRetried && !isRefused {
+			t.Errorf("%s: %v after %d requests", name, err, requests)
+		}
+	}
+}
+
+func TestWaitingRequestsShareOneHandshake(t *testing.T) {
+	for name, c := range map[string]struct {
+		isHTTP1 bool
+		most    int64 // handshakes; a machine that stalls can cause a second one with HTTP/2
+	}{"HTTP/2": {false, 2}, "HTTP/1.1": {true, 100}} {
+		t.Run(name, func(t *testing.T) {
+			var underWay, handshakes atomic.Int64
+			n := &node{Server: httptest.NewUnstartedServer(accepted)}
+			n.EnableHTTP2 = true
+			n.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+				if handshakes.Add(1); underWay.Add(1) > 1 {
+					t.Error("two handshakes are under way")
+				}
+				defer underWay.Add(-1)
+				<-time.After(20 * time.Millisecond) // a TPM signs
+				return nil, nil
+			}}
+			n.StartTLS()
+			defer n.Close()
+			trust := n.trust()
+			trust.NextProtos = nil
+			cluster, err := client.New(client.Config{
+				Nodes: []string{n.addr()}, TLS: trust, HTTP1: c.isHTTP1, Timeout: time.Minute, AttemptTimeout: time.Minute,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cluster.Close()
+
+			var calls errgroup.Group
+			for range 100 {
+				calls.Go(func() error { _, err := cluster.Verify(t.Context(), "alice", wire.Verification{}); return err })
+			}
+			if err := calls.Wait(); err != nil || handshakes.Load() > c.most {
+				t.Errorf("%d handshakes, %v", handshakes.Load(), err)
+			}
+		})
+	}
+}
+
+func TestBusyChipsEndAForwardedCall(t *testing.T) {
 	request := client.RawRequest{
-		Method: http.MethodPost, URL: &url.URL{Path: "/v1/accounts/alice/verifications"}, Header: http.Header{"Idempotency-Key": {"1"}},
+		Method: http.MethodPost, URL: &url.URL{Path: "/v1/accounts/alice/credentials"}, Header: http.Header{"Idempotency-Key": {"1"}},
 	}
 	busy := withModuleWait("1000", overloaded)
-	a, b := newNode(t, busy, busy, accepted), newNode(t, busy)
+	a, b := newNode(t, busy), newNode(t, busy)
 	c := connect(t, a, a.addr(), b.addr())
 	if _, err := c.Forward(t.Context(), request); !errors.Is(err, client.ErrUnavailable) || len(a.requests()) != 1 || len(b.requests()) != 1 {
 		t.Errorf("Forward: %v after %d and %d requests, want ErrUnavailable after one to each node", err, len(a.requests()), len(b.requests()))
-	}
-	if _, err := c.Verify(t.Context(), "alice", wire.Verification{}); err != nil {
-		t.Errorf("Verify doesn't wait for a second round: %v", err)
 	}
 
 	for name, answers := range map[string][]http.HandlerFunc{

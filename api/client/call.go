@@ -9,13 +9,12 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
+	"strongroom.internal/api/internal/patience"
 	"strongroom.internal/api/wire"
 )
 
@@ -36,14 +35,17 @@ type call struct {
 // receiptWait is how long a node waits for the checkpoint of a receipt.
 const receiptWait = 3 * time.Second
 
-// enrolmentWait is the extra time for a request that makes a seed. A slow TPM needs three seconds for one, and others
-// may be ahead. A node whose TPM hangs says so sooner.
-const enrolmentWait = 7 * time.Second
+// enrolmentWait is the extra time for a request that makes a seed. A node whose TPM hangs says so sooner.
+const enrolmentWait = patience.SeedTry - patience.Try
 
-// makesSeed reports whether the call enrols a device or an authenticator, which several operations can do.
-func (k *call) makesSeed() bool {
-	hasField := func(name string) bool { return bytes.Contains(k.body, []byte(name)) }
-	return strings.HasPrefix(k.path, "/v1/accounts/") && (hasField(`"public_key"`) || hasField(`"authenticator"`))
+// isSignInOrLink reports whether the call has a user's proof, or the token of a link. Anybody can cause those, and the
+// user can try again, so the client doesn't repeat them for busy TPMs.
+func (k *call) isSignInOrLink() bool {
+	if !k.hasIdempotencyKey {
+		return false
+	}
+	return strings.HasSuffix(k.path, "/verifications") || strings.HasSuffix(k.path, "/sign-ins") ||
+		bytes.Contains(k.body, []byte(`"link_token"`))
 }
 
 // ask calls an operation, and decodes its answer into an A, a type of package wire.
@@ -146,8 +148,11 @@ func encodeJSONAsQuery(object []byte) (string, error) {
 
 // sendWithFailover sends a call to one node after the other, until one answers or decides.
 func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
-	if k.makesSeed() {
+	if patience.MakesSeed(k.path, k.body) {
 		k.extraWait += enrolmentWait
+	}
+	if k.isSignInOrLink() || ctx.Value(oneRoundContext{}) != nil {
+		k.endsIfBusy = true
 	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -201,10 +206,10 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 			unknown = failure.err
 		}
 		if unknown == nil && k.endsIfBusy && r.isClusterBusy() {
-			return nil, exhaustedError(nil, failure.err, nil)
+			return nil, r.addOverload(exhaustedError(nil, failure.err, nil))
 		}
 		if unknown != nil && k.unsafeToRepeat || !r.waitForRetry(ctx, failure.permanent) {
-			return nil, exhaustedError(unknown, failure.err, ctx.Err())
+			return nil, r.addOverload(exhaustedError(unknown, failure.err, ctx.Err()))
 		}
 	}
 }
@@ -239,10 +244,8 @@ func (e *attemptError) Error() string { return e.err.Error() }
 func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout+k.extraWait)
 	defer cancel()
-	var connected atomic.Bool // then the node may have read the request
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
-	})
+	ctx, connected, endWait := c.watchConnection(ctx)
+	defer endWait()
 	r, err := http.NewRequestWithContext(ctx, k.method, "https://"+addr+k.path, bytes.NewReader(k.body))
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", addr, stripURLFromError(err))
@@ -272,6 +275,9 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	}
 	if browser, _ := ctx.Value(browserContext{}).(string); browser != "" {
 		r.Header["Person-Browser"] = []string{url.PathEscape(browser)}
+	}
+	if source, _ := ctx.Value(sourceContext{}).(string); source != "" {
+		r.Header[wire.SourceHeader] = []string{escapeSource(source)}
 	}
 	if ctx.Value(passwordVerifiedContext{}) != nil {
 		r.Header["Password-Verified"] = []string{"true"}
@@ -309,6 +315,13 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	return nil, parseProblem(addr, answer, read)
 }
 
+// escapeSource percent-encodes what a header can't hold. It keeps spaces, which separate a source's names.
+func escapeSource(source string) string {
+	return sourceUnescaper.Replace(url.PathEscape(source))
+}
+
+var sourceUnescaper = strings.NewReplacer("%20", " ", "%2F", "/")
+
 // parseModuleWait reads how long a code would wait for the node's TPM. Other nodes, and those of release 1.7, don't say.
 func parseModuleWait(h http.Header) (wait time.Duration, ok bool) {
 	milliseconds, err := strconv.ParseUint(h.Get("Module-Wait"), 10, 32)
@@ -318,6 +331,9 @@ func parseModuleWait(h http.Header) (wait time.Duration, ok bool) {
 // transportError wraps a failure of net/http before an answer. If one side refused the other's certificate, that happened in
 // the handshake, so the node didn't read the request.
 func transportError(addr string, err error) *attemptError {
+	if isBusyHandshake(err) {
+		return &attemptError{err: fmt.Errorf("asking %s: its TPM has no time for a new connection", addr), effect: wire.EffectNone, isBusy: true}
+	}
 	return &attemptError{
 		err:    fmt.Errorf("asking %s: %w", addr, stripURLFromError(err)),
 		effect: wire.EffectNone, permanent: isCertificateError(err),

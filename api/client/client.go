@@ -3,6 +3,7 @@
 // A [Client] knows the nodes of one cluster, and uses one that answers. Each call has one Idempotency-Key. If a node
 // doesn't answer, the client repeats the call on other nodes until the context ends, but only if a repetition can't
 // have a second effect. While codes queue for a node's TPM, the client prefers a node that is less busy.
+// If the TPMs refuse a sign-in, it asks each node only once.
 //
 // A call returns an answer or an error. A *[Problem] is the decision of a node. [ErrUnavailable] means that nothing was
 // done. [ErrUnknownOutcome] means that it may have been done: call again with the same key (see [WithIdempotencyKey]),
@@ -27,6 +28,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strongroom.internal/api/internal/patience"
 	"strongroom.internal/api/wire"
 )
 
@@ -41,6 +43,9 @@ var (
 	ErrUnavailable = errors.New("no node is available, nothing was done")
 	// ErrUnknownOutcome: it may have been done. Repeat it with the same Idempotency-Key to find out.
 	ErrUnknownOutcome = errors.New("the outcome is unknown (the request may have taken effect)")
+	// ErrOverloaded comes with one of those two if a node's TPM had no time for the call. Tell the user that the service is
+	// busy. Don't repeat a sign-in by yourself, because that would add to the load.
+	ErrOverloaded = errors.New("the cluster's TPMs are overloaded")
 )
 
 // Config configures a Client. Nodes and TLS are required.
@@ -104,7 +109,7 @@ func New(c Config) (*Client, error) {
 	config := c.TLS.Clone()
 	config.MinVersion = tls.VersionTLS13
 	client := &Client{
-		timeout: cmp.Or(c.Timeout, 10*time.Second), attemptTimeout: cmp.Or(c.AttemptTimeout, 3*time.Second), config: c,
+		timeout: cmp.Or(c.Timeout, patience.Call), attemptTimeout: cmp.Or(c.AttemptTimeout, patience.Try), config: c,
 	}
 	client.config.TLS, client.config.Nodes = config.Clone(), slices.Clone(c.Nodes)
 	client.tls, client.roots = config, findRootFile(config.RootCAs)
@@ -115,16 +120,15 @@ func New(c Config) (*Client, error) {
 
 // reconnect makes all later requests use new connections, with c.tls. The caller holds c.tlsMu.
 func (c *Client) reconnect() {
-	hangs := c.attemptTimeout / 2
-	transport := &http.Transport{
-		TLSClientConfig: c.tls.Clone(), ForceAttemptHTTP2: !c.config.HTTP1, MaxIdleConnsPerHost: 256,
-		TLSHandshakeTimeout: hangs, IdleConnTimeout: 90 * time.Second,
-		MaxResponseHeaderBytes: 16 << 10,
-		HTTP2:                  &http.HTTP2Config{SendPingTimeout: hangs / 3, PingTimeout: hangs / 2},
-	}
+	transport := newTransport(c.tls.Clone(), c.config.HTTP1, c.hangTimeout())
 	if former := c.http.Swap(&http.Client{Transport: transport, CheckRedirect: refuseRedirect}); former != nil {
 		former.CloseIdleConnections()
 	}
+}
+
+// hangTimeout is the part of an attempt after which a node that sends nothing counts as hanging.
+func (c *Client) hangTimeout() time.Duration {
+	return c.attemptTimeout / (patience.Try / patience.Connection)
 }
 
 // refuseRedirect keeps a request, which may carry a code, from going elsewhere. Nodes never redirect.
@@ -184,6 +188,23 @@ type browserContext struct{}
 // WithBrowser names the user's browser, for verifications without a sign-in. The account's history shows it.
 func WithBrowser(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, browserContext{}, name)
+}
+
+type sourceContext struct{}
+
+// WithSource names where the calls with the context come from, such as a gateway or a user's address. A busy TPM divides
+// the client's share of its time equally among its sources, so that one of them can't keep the others out. See
+// [wire.SourceHeader].
+func WithSource(ctx context.Context, source string) context.Context {
+	return context.WithValue(ctx, sourceContext{}, source)
+}
+
+type oneRoundContext struct{}
+
+// WithOneRound makes all calls with the context ask each node only once if the TPMs are overloaded, as verifications do
+// anyway. It is for a program that opens a new connection for each sign-in, because a TPM can refuse that too.
+func WithOneRound(ctx context.Context) context.Context {
+	return context.WithValue(ctx, oneRoundContext{}, true)
 }
 
 type passwordVerifiedContext struct{}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -150,6 +151,14 @@ func (r *failover) noteBusy() { r.sawBusy, r.pause = true, maxPause }
 
 // isClusterBusy reports that all nodes were tried, and that those which work have no time.
 func (r *failover) isClusterBusy() bool { return r.sawBusy && r.untried == 0 }
+
+// addOverload adds ErrOverloaded to a call's error, if a node has refused the call for that reason.
+func (r *failover) addOverload(err error) error {
+	if r.sawBusy {
+		return fmt.Errorf("%w: %w", ErrOverloaded, err)
+	}
+	return err
+}
 
 // waitForRetry reports, after a failure, whether to ask the next node. At the end of a round, it pauses first.
 func (r *failover) waitForRetry(ctx context.Context, hopeless bool) bool {

@@ -57,7 +57,7 @@ func (c *Client) ReportRefusal(ctx context.Context, account string, r wire.Refus
 // without an account is answered like one with an account, and no proof is right for it. The same wrong code counts
 // once until the next correct one. Passkeys, app passwords, backup codes and trusted browsers can't be guessed: wrong
 // ones don't count, and correct ones work on a locked account. If a tenant has many wrong codes, an attacker may be
-// guessing at many accounts. Then wrong codes are answered 2 seconds later, and so is the first correct one after a
+// guessing at many accounts. Then wrong codes are answered after 2 seconds, and so is the first correct one after a
 // wrong one. A code works once in the whole cluster. These proofs can be sent again: an app password, a recovery key,
 // and a signature over the same challenge. So generate a new challenge for each request, and accept no signature over
 // another one. For some minutes after a restore, codes of apps and devices get the outcome too_soon, right or wrong.

@@ -39,6 +39,8 @@ func Explain(err error) string {
 	switch {
 	case errors.Is(err, client.ErrUnknownOutcome):
 		return "We could not find out whether that worked. Please look, and try again."
+	case errors.Is(err, client.ErrOverloaded):
+		return "The sign-in service is busy. Please try again in a moment."
 	case errors.Is(err, client.ErrUnproven):
 		return "We could not confirm that. Please begin again."
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):

@@ -9,6 +9,7 @@ import { buffer } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { selfSigned } from "./certificate.js";
+import { Handshakes } from "./handshakes.js";
 import { formatRootsHeader } from "./roots.js";
 
 export interface Options {
@@ -25,6 +26,8 @@ export interface Options {
 /** No node could do it in time. Nothing was done. */
 export class UnavailableError extends Error {
   override name = "UnavailableError";
+  /** The nodes' TPMs are overloaded. Tell the user that the service is busy, and don't repeat a sign-in by yourself. */
+  overloaded = false;
 }
 
 /** It may have been done. Repeat it with the same Idempotency-Key. Never tell the person that the code was wrong. */
@@ -42,9 +45,20 @@ const attemptTime = 4000;
 const enrolmentTime = 6000;
 const enrolmentFields = ['"public_key"', '"authenticator"'];
 
+// Anybody can cause these requests, and the user can try again. So they ask each node only once if the TPMs are busy.
+function isSignInOrLink(pathname: string, body: Buffer): boolean {
+  return pathname.endsWith("/verifications") || pathname.endsWith("/sign-ins") || body.includes('"link_token"');
+}
+
+// A node ends a handshake with the alert user_canceled if its TPM has no time for it.
+function isBusyHandshake(error: unknown): boolean {
+  return /alert user cancel/i.test(`${error}`);
+}
+
 export class Nodes {
   #current = 0; // is asked as long as it answers
   #roots = ""; // the header Trusted-Roots, for the connections of the agent
+  #handshakes = new Handshakes();
   #loaded?: { agent: Agent; files: string; at: number };
 
   // With own, that key is shown in the place of the folder's.
@@ -71,6 +85,8 @@ export class Nodes {
     const extra = makesSeed ? enrolmentTime : 0;
     const begun = Date.now(), end = begun + timeout + wait + extra;
     let unknown: unknown; // the first failure after which it may have been done
+    let overloaded = false;
+    const endsIfBusy = key !== undefined && isSignInOrLink(pathname, body);
     for (let first = this.#current, tries = 0; ; ) {
       const at = (first + tries++) % nodes.length;
       let reached = false, failure: unknown;
@@ -83,18 +99,24 @@ export class Nodes {
           this.#current = at;
           return answer;
         }
-        const problem = (await answer.json()) as { title?: string; effect?: string };
+        const problem = (await answer.json()) as { type?: string; title?: string; effect?: string };
+        overloaded ||= answer.headers.has("Module-Wait") && `${problem.type}`.endsWith(":overloaded");
         reached = problem.effect !== "none";
         failure = new Error(`${nodes[at]}: ${problem.title}`, { cause: problem });
       } catch (error) {
         request.signal.throwIfAborted();
+        overloaded ||= isBusyHandshake(error);
         failure = error;
       }
       if (this.#current === at) this.#current = (at + 1) % nodes.length;
       if (reached && changes) unknown ??= failure;
-      const rest = tries % nodes.length === 0 ? Math.min(1000, 50 * tries) * (0.5 + Math.random() / 2) : 0;
-      if (Date.now() + rest + 100 >= end || (unknown && key === undefined)) {
-        throw unknown ? new UnknownOutcomeError(key, unknown) : new UnavailableError(`no node is available: ${failure}`, { cause: failure });
+      const endsRound = tries % nodes.length === 0;
+      const longestRest = overloaded ? 1000 : Math.min(1000, 50 * tries);
+      const rest = endsRound ? longestRest * (0.5 + Math.random() / 2) : 0;
+      const isRefused = endsRound && overloaded && endsIfBusy && !unknown;
+      if (isRefused || Date.now() + rest + 100 >= end || (unknown && key === undefined)) {
+        if (unknown) throw new UnknownOutcomeError(key, unknown);
+        throw Object.assign(new UnavailableError(`no node is available: ${failure}`, { cause: failure }), { overloaded });
       }
       await pause(rest);
     }
@@ -104,14 +126,21 @@ export class Nodes {
   async #ask(url: string, request: Request, body: Buffer, time: number, reached: () => void): Promise<Response> {
     const { method, headers, signal } = request;
     const agent = this.#agent();
-    const sent = https(url, { method, headers: { ...Object.fromEntries(headers), "trusted-roots": this.#roots }, agent, signal });
-    const timer = setTimeout(() => sent.destroy(new Error(`${new URL(url).host} did not answer in time`)), time);
-    sent.on("socket", (socket) => (socket.connecting ? socket.once("secureConnect", reached) : reached()));
+    const node = new URL(url), late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error(`${node.host} did not answer in time`)), time);
     try {
-      const answer = await new Promise<IncomingMessage>((resolve, reject) => sent.on("response", resolve).on("error", reject).end(body));
+      const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+        const begin = () => {
+          const sent = https(url, { method, headers: { ...Object.fromEntries(headers), "trusted-roots": this.#roots }, agent, signal });
+          late.signal.addEventListener("abort", () => sent.destroy(late.signal.reason));
+          sent.on("socket", (socket) => (socket.connecting ? socket.once("secureConnect", reached) : reached()));
+          return sent.on("response", resolve).on("error", reject).end(body);
+        };
+        this.#handshakes.send(node, agent, late.signal, begin).catch(reject);
+      });
       const init = { status: answer.statusCode, headers: answer.headers as Record<string, string> };
       if (answer.headers["content-type"]?.startsWith("text/event-stream")) {
-        sent.setTimeout(45_000, () => sent.destroy(new Error("the node's stream was silent for 45 s"))); // a node sends something every 15 s
+        answer.setTimeout(45_000, () => answer.destroy(new Error("the node's stream was silent for 45 s"))); // a node sends something every 15 s
         answer.once("close", () => request); // keeps the request: if it is garbage-collected, its signal never fires
         return new Response(Readable.toWeb(answer) as ReadableStream, init);
       }

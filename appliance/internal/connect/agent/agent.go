@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/httpserver"
 )
 
@@ -33,7 +34,7 @@ const maxForwardedHeader = 4 << 10
 var (
 	forwardedHeaders = []string{
 		"Content-Type", idempotencyKey, "Step-Up", "Service", "Access-Rules", "Last-Event-Id",
-		"Password-Verified", "Person-Address", "Person-Browser",
+		"Password-Verified", "Person-Address", "Person-Browser", wire.SourceHeader,
 	}
 	accountMethods = []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
 	readablePaths  = []string{
