@@ -31,6 +31,7 @@ type exchange struct {
 
 const (
 	reasonNoCluster   = "the cluster could not be asked"
+	reasonOverloaded  = "the cluster's TPMs are overloaded"
 	reasonKeyRefused  = "the cluster refuses this server"
 	reasonNoDirectory = "the directory could not be asked"
 )
@@ -98,8 +99,6 @@ func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) rep
 	if x.from.LowerCase && !person.Exact {
 		person.Account = strings.ToLower(person.Account)
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	x.isPasswordRight = x.hasDirectoryPasswordCheck() && (!r.password.IsZero() || a.signIn != "")
 	ctx, refusal := x.admitPerson(ctx, a, &person)
 	if refusal != nil {
@@ -273,6 +272,9 @@ func (x exchange) replyToClusterError(err error) reply {
 func (x exchange) dropForClusterError(err error) reply {
 	if problem, is := errors.AsType[*wire.Problem](err); is && problem.Status == http.StatusForbidden {
 		return x.dropRequest(reasonKeyRefused, err)
+	}
+	if errors.Is(err, client.ErrOverloaded) {
+		return x.dropRequest(reasonOverloaded, err)
 	}
 	return x.dropRequest(reasonNoCluster, err)
 }

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/internal/limit"
 )
 
 const (
 	// retransmissionWindow is how long a request is remembered. Gateways stop repeating it sooner.
 	retransmissionWindow = 30 * time.Second
-	// maxRecent is the number of requests that are remembered: 2,000 a second for that time, about 15 MB.
+	// maxRecent is the number of requests that are remembered for one network: 2,000 a second for that time, about 15 MB.
+	// All networks together get twice as many.
 	maxRecent = 1 << 16
 )
 
@@ -42,6 +44,7 @@ type answerCache struct {
 	mu    sync.Mutex
 	seen  map[requestID]*cachedAnswer
 	order []*cachedAnswer // oldest first; some are no longer in seen
+	room  limit.Quota     // in order, by network
 }
 
 // cachedAnswer is a request and its answer, which is nil until there is one.
@@ -49,31 +52,48 @@ type cachedAnswer struct {
 	id     requestID
 	at     time.Time
 	answer []byte
+	leave  func() // gives its room back
 }
 
-// lookUpOrReserve records a request. If it is fresh, ask the cluster, and call storeAnswer. Otherwise send the answer again, if
-// there is one.
-func (r *answerCache) lookUpOrReserve(id requestID, now time.Time) (answer []byte, fresh bool) {
+func newAnswerCache() *answerCache {
+	return &answerCache{seen: map[requestID]*cachedAnswer{}, room: limit.Quota{Max: 2 * maxRecent}}
+}
+
+// lookUp returns the answer to a known request. It is nil while the request is being decided.
+func (r *answerCache) lookUp(id requestID, now time.Time) (answer []byte, isKnown bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for len(r.order) > 0 && now.Sub(r.order[0].at) >= retransmissionWindow {
-		if old := r.order[0]; r.seen[old.id] == old {
+		old := r.order[0]
+		if r.seen[old.id] == old {
 			delete(r.seen, old.id)
 		}
+		old.leave()
 		r.order[0], r.order = nil, r.order[1:]
 	}
+
 	if a := r.seen[id]; a != nil {
-		return a.answer, false
+		return a.answer, true
 	}
-	if len(r.order) >= maxRecent {
-		return nil, false
+	return nil, false
+}
+
+// reserve records a new request. Then ask the cluster, and call storeAnswer. It is false if the network has no room
+// left, or if another socket has just received the same request.
+func (r *answerCache) reserve(id requestID, from netip.Prefix, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.seen[id] != nil {
+		return false
 	}
-	if r.seen == nil {
-		r.seen = make(map[requestID]*cachedAnswer)
+	leave, hasRoom := r.room.Enter(from.String())
+	if !hasRoom {
+		return false
 	}
-	a := &cachedAnswer{id: id, at: now}
+
+	a := &cachedAnswer{id: id, at: now, leave: leave}
 	r.seen[id], r.order = a, append(r.order, a)
-	return nil, true
+	return true
 }
 
 // storeAnswer keeps the answer. If there is none, a retransmission counts as fresh.

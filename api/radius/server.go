@@ -15,14 +15,11 @@ import (
 	layeh "layeh.com/radius"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/internal/patience"
 )
 
-const (
-	// maxInFlight is the number of requests that are worked on at once. More are dropped, and the gateways repeat them.
-	maxInFlight = 256
-	// askTimeout bounds the wait for the directory, and the wait for the cluster. Gateways wait a few seconds, then try another server.
-	askTimeout = 5 * time.Second
-)
+// askTimeout bounds one question to the directory. patience.RADIUS bounds the whole request.
+const askTimeout = patience.Directory
 
 // Config configures a Server. Directory, Access, Help and Count are optional.
 type Config struct {
@@ -53,8 +50,8 @@ type Server struct {
 	log       hclog.Logger
 	count     func(outcome string)
 	drops     dropLog
-	answers   answerCache
-	slots     chan struct{}
+	answers   *answerCache
+	slots     *gatewaySlots
 
 	help         string
 	refusedTexts *refusedTexts
@@ -86,7 +83,8 @@ func New(c Config) (*Server, error) {
 	}
 	return &Server{
 		cluster: c.Cluster, directory: c.Directory, access: c.Access, clients: c.Clients, log: c.Log, count: c.Count, drops: dropLog{log: c.Log},
-		slots: make(chan struct{}, maxInFlight), help: cmp.Or(c.Help, "your help desk"), refusedTexts: newRefusedTexts(),
+		answers: newAnswerCache(), slots: newGatewaySlots(c.Clients),
+		help: cmp.Or(c.Help, "your help desk"), refusedTexts: newRefusedTexts(),
 	}, nil
 }
 
@@ -136,29 +134,37 @@ func (s *Server) handlePacket(b []byte, source netip.AddrPort, work *sync.WaitGr
 		}
 		return
 	}
-	select {
-	case s.slots <- struct{}{}:
-	default:
+
+	raw, _ := request.MarshalBinary() // without padding; it was parsed, so this can't fail
+	x := exchange{Server: s, from: from, gateway: source.Addr().Unmap(), id: computeRequestID(request.Secret, from.Network, raw)}
+	if answer, isKnown := s.answers.lookUp(x.id, time.Now()); isKnown { // first, because its code may be spent
+		if answer != nil {
+			send(answer)
+		}
+		return
+	}
+
+	leave, hasSlot := s.slots.enter(from.Network, x.gateway, request.Code)
+	if hasSlot && !s.answers.reserve(x.id, from.Network, time.Now()) {
+		leave()
+		hasSlot = false
+	}
+	if !hasSlot {
 		s.count("failed")
 		s.drops.add(source.Addr(), "too many at once", nil)
 		return
 	}
-	raw, _ := request.MarshalBinary() // without padding; it was parsed, so this can't fail
-	id := computeRequestID(request.Secret, from.Network, raw)
-	answer, fresh := s.answers.lookUpOrReserve(id, time.Now())
 	work.Go(func() {
-		defer func() { <-s.slots }()
-		if fresh {
-			exchange{Server: s, from: from, gateway: source.Addr().Unmap(), id: id}.answerRequest(request, send)
-		} else if answer != nil {
-			send(answer)
-		}
+		defer leave()
+		x.answerRequest(request, send)
 	})
 }
 
 // answerRequest decides a new request, and sends the answer if there is one.
 func (x exchange) answerRequest(request *layeh.Packet, send func([]byte)) {
-	r := x.decideRequest(context.Background(), request) // not the context of Serve: it answers what it has begun
+	ctx, cancel := context.WithTimeout(context.Background(), patience.RADIUS) // not that of Serve: it answers what it has begun
+	defer cancel()
+	r := x.decideRequest(client.WithSource(ctx, x.from.Network.String()+" "+x.gateway.String()), request)
 	if r.code == layeh.CodeAccessReject && r.prompt == "" {
 		r.prompt = x.composeHint()
 	}

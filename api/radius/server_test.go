@@ -364,35 +364,44 @@ func TestNoAnswer(t *testing.T) {
 func (r *answerCache) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.seen, r.order = nil, nil
+	clear(r.seen)
 }
 
 func TestRecent(t *testing.T) {
-	var r answerCache
+	r, network := newAnswerCache(), netip.MustParsePrefix("192.0.2.0/24")
 	now, accept := time.Unix(1e9, 0), []byte{2}
 	a := requestID{1}
-	if _, fresh := r.lookUpOrReserve(a, now); !fresh {
+	if _, isKnown := r.lookUp(a, now); isKnown || !r.reserve(a, network, now) {
 		t.Error("the first request is not fresh")
 	}
-	if answer, fresh := r.lookUpOrReserve(a, now.Add(time.Second)); fresh || answer != nil {
+	if answer, isKnown := r.lookUp(a, now.Add(time.Second)); !isKnown || answer != nil || r.reserve(a, network, now) {
 		t.Error("a second one begins before the first has its answer")
 	}
 	r.storeAnswer(a, nil)
-	if _, fresh := r.lookUpOrReserve(a, now.Add(2*time.Second)); !fresh {
+	if !r.reserve(a, network, now.Add(2*time.Second)) {
 		t.Error("after no answer, a repeated request is not fresh")
 	}
 	r.storeAnswer(a, accept)
-	if answer, fresh := r.lookUpOrReserve(a, now.Add(retransmissionWindow+time.Second)); fresh || !bytes.Equal(answer, accept) {
-		t.Errorf("29 s later: %v, fresh %v; want the answer", answer, fresh)
+	if answer, _ := r.lookUp(a, now.Add(retransmissionWindow+time.Second)); !bytes.Equal(answer, accept) {
+		t.Errorf("29 s later: %v; want the answer", answer)
 	}
-	if _, fresh := r.lookUpOrReserve(a, now.Add(retransmissionWindow+2*time.Second)); !fresh {
+	if _, isKnown := r.lookUp(a, now.Add(retransmissionWindow+2*time.Second)); isKnown {
 		t.Error("30 s later it is still remembered")
 	}
+}
+
+func TestOneNetworkCantFillTheAnswerCache(t *testing.T) {
+	r, now := newAnswerCache(), time.Unix(1e9, 0)
+	noisy, quiet := netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("198.51.100.0/24")
 	for i := range maxRecent + 10 {
-		r.lookUpOrReserve(requestID{2, byte(i), byte(i >> 8), byte(i >> 16)}, now.Add(retransmissionWindow+2*time.Second))
+		r.reserve(requestID{2, byte(i), byte(i >> 8), byte(i >> 16)}, noisy, now)
 	}
-	if len(r.order) > maxRecent || len(r.seen) > maxRecent {
-		t.Errorf("%d are remembered", len(r.seen))
+
+	if len(r.order) != maxRecent {
+		t.Errorf("%d are remembered, want %d", len(r.order), maxRecent)
+	}
+	if !r.reserve(requestID{3}, quiet, now) {
+		t.Error("another network has no room")
 	}
 }
 

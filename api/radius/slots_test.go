@@ -1,0 +1,78 @@
+package radius
+
+import (
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
+	layeh "layeh.com/radius"
+
+	"strongroom.internal/api/wire"
+)
+
+// takeAllSlots returns how many a gateway has got.
+func takeAllSlots(s *gatewaySlots, network netip.Prefix, gateway netip.Addr) (taken int) {
+	for ; ; taken++ {
+		if _, ok := s.enter(network, gateway, layeh.CodeAccessRequest); !ok {
+			return taken
+		}
+	}
+}
+
+func TestNoisyGatewayLeavesSlotsForOthers(t *testing.T) {
+	vpn, wifi := netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("198.51.100.0/24")
+	s, noisy := newGatewaySlots([]Client{{Network: vpn}, {Network: wifi}}), vpn.Addr()
+	if taken := takeAllSlots(s, vpn, noisy); taken != maxInFlight {
+		t.Errorf("one gateway gets %d slots, want %d", taken, maxInFlight)
+	}
+	if _, ok := s.enter(vpn, noisy, layeh.CodeStatusServer); !ok {
+		t.Error("its Status-Server gets none")
+	}
+	if takeAllSlots(s, vpn, noisy.Next()) == 0 {
+		t.Error("its neighbour gets none")
+	}
+
+	for invented := noisy; vpn.Contains(invented); invented = invented.Next() {
+		takeAllSlots(s, vpn, invented)
+	}
+	if taken := takeAllSlots(s, wifi, wifi.Addr()); taken < maxInFlight {
+		t.Errorf("after invented addresses, another network gets %d slots", taken)
+	}
+}
+
+func TestRetransmissionGetsItsAnswerWithoutASlot(t *testing.T) {
+	n := newNode(t)
+	n.will(says(wire.Answer{Outcome: wire.Accepted}))
+	r, request := newRig(t, n, Code), newRequest(t, "alice", "123456", nil)
+	r.ask(t, request)
+
+	network := r.server.clients[0].Network
+	for invented := netip.MustParseAddr("127.0.0.1"); takeAllSlots(r.server.slots, network, invented) > 0; {
+		invented = invented.Next()
+	}
+	if answer := r.ask(t, request); layeh.Code(answer[0]) != layeh.CodeAccessAccept {
+		t.Errorf("the answer has the code %d", answer[0])
+	}
+}
+
+func TestOverloadGetsSilenceAfterOneRound(t *testing.T) {
+	n := newNode(t)
+	sources := make(chan string, 100)
+	n.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sources <- r.Header.Get(wire.SourceHeader)
+		w.Header().Set("Module-Wait", "1000")
+		problem(http.StatusServiceUnavailable, "overloaded", wire.EffectNone)(w)
+	})
+	r := newRig(t, n, Code)
+
+	r.send(t, newRequest(t, "alice", "123456", nil))
+	if source := <-sources; source != "127.0.0.0/8 127.0.0.1" {
+		t.Errorf("the source is %q", source)
+	}
+	r.stop() // which finishes the request
+
+	if log := r.log.String(); len(sources) > 0 || strings.Contains(log, "Access-") || !strings.Contains(log, reasonOverloaded) {
+		t.Errorf("after %d more requests, the log has: %s", len(sources), log)
+	}
+}
