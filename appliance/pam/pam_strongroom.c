@@ -30,8 +30,10 @@ struct options {
 	int debug, try_first_pass, use_first_pass;
 };
 
-enum verdict { BROKEN, UNAVAILABLE, REFUSED, ACCEPTED, SPLIT, AGAIN };
-static const char *const verdict_names[] = {"no decision", "unavailable", "refused", "accepted", "split", "a text message is wanted"};
+enum verdict { BROKEN, UNAVAILABLE, REFUSED, ACCEPTED, SPLIT, AGAIN, BUSY, UNKNOWN };
+static const char *const verdict_names[] = {
+	"no decision", "unavailable", "refused", "accepted", "split", "a text message is wanted", "busy", "unknown outcome",
+};
 
 // attempt is one run of the program.
 struct attempt {
@@ -130,6 +132,10 @@ static enum verdict converse(pam_handle_t *pam, FILE *program, struct attempt *a
 			verdict = REFUSED;
 		} else if (number <= 2 && strcmp(line, "unavailable\n") == 0) {
 			verdict = UNAVAILABLE;
+		} else if (number <= 3 && verdict == UNAVAILABLE && strcmp(line, "busy\n") == 0) {
+			verdict = BUSY;
+		} else if (number == 3 && verdict == UNAVAILABLE && strcmp(line, "unknown\n") == 0) {
+			verdict = UNKNOWN;
 		} else {
 			shutdown(fileno(program), SHUT_WR); // it gets no code any more, and must not wait for one
 			if (number <= 10) pam_syslog(pam, LOG_NOTICE, "%s", line); // a crash prints hundreds
@@ -173,6 +179,15 @@ static int split(pam_handle_t *pam, const struct attempt *a) {
 	return kept ? PAM_IGNORE : PAM_BUF_ERR;
 }
 
+static const char *advice(enum verdict verdict) {
+	switch (verdict) {
+	case BUSY: return "The sign-in service is busy. Try again in a moment.";
+	case UNKNOWN: return "That code could not be checked in time, and may be used up. Wait for the next code.";
+	case UNAVAILABLE: return "Codes can't be checked now. Try again later.";
+	default: return "Codes can't be checked on this machine. Tell its administrator.";
+	}
+}
+
 // fail tells the person whether waiting can help.
 static int fail(pam_handle_t *pam, int flags, const struct options *o, enum verdict verdict) {
 	struct rlimit limit;
@@ -181,10 +196,7 @@ static int fail(pam_handle_t *pam, int flags, const struct options *o, enum verd
 		pam_syslog(pam, LOG_ERR, "this service has %lu MB of address space. Without CAP_SYS_RESOURCE, that is too little for %s. "
 		                         "For Dovecot, set vsz_limit = 16G in service auth-worker", (unsigned long)(limit.rlim_max >> 20), o->program);
 	}
-	if (!(flags & PAM_SILENT)) {
-		pam_error(pam, "%s", verdict == UNAVAILABLE ? "Codes can't be checked now. Try again later."
-		                                            : "Codes can't be checked on this machine. Tell its administrator.");
-	}
+	if (!(flags & PAM_SILENT)) pam_error(pam, "%s", advice(verdict));
 	return PAM_AUTHINFO_UNAVAIL;
 }
 

@@ -55,7 +55,7 @@ func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.
 			return steps.rules.describeAfterEnrolment(r, account)
 		},
 		ChargeAttempt: func(r *http.Request) (func(), bool) {
-			return setup.guard.ChargeAddress(r)
+			return setup.guard.ChargeLink(r, "invitation")
 		},
 	})
 }

@@ -290,7 +290,7 @@ func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e
 	}
 	if err != nil {
 		said, _ := p.logAndExplainError("checking a first code", err)
-		return proof{}, said
+		return proof{}, adviseNextCode(said, err)
 	}
 	if answer.Outcome == wire.Wrong {
 		return proof{}, errorFlash("enrol.wrong-code")

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -48,8 +49,27 @@ func (p *site) logAndExplainError(doing string, err error) (_ flash, status int)
 		p.Log.Info(doing, "refused", err)
 		return errorFlash(id), http.StatusBadRequest
 	}
-	p.Log.Error(doing, "error", err)
+	if !errors.Is(err, client.ErrOverloaded) || p.overloadLog.isDue() {
+		p.Log.Error(doing, "error", err)
+	}
 	return errorFlash(cmp.Or(id, "error.ours")), http.StatusServiceUnavailable
+}
+
+// minutely lets something happen once a minute, so that a flood doesn't fill the log.
+type minutely struct{ lastMinute atomic.Int64 }
+
+func (m *minutely) isDue() bool {
+	minute := time.Now().Unix() / 60
+	return m.lastMinute.Swap(minute) != minute
+}
+
+// adviseNextCode corrects the message about a failed request that had a code. After an unknown outcome, the cluster may
+// have spent that code, and would count it as wrong if it were typed again.
+func adviseNextCode(said flash, err error) flash {
+	if errors.Is(err, client.ErrUnknownOutcome) {
+		return errorFlash("code.unknown-outcome")
+	}
+	return said
 }
 
 // findTextOfError returns the id of the text for a failed call; empty for an error that isn't for people.
@@ -57,6 +77,8 @@ func findTextOfError(err error) string {
 	switch id := "problem." + problemName(err); {
 	case errors.Is(err, client.ErrUnknownOutcome):
 		return "error.unknown-outcome"
+	case errors.Is(err, client.ErrOverloaded):
+		return "error.busy"
 	case errors.Is(err, client.ErrUnproven):
 		return "error.unproven"
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):

@@ -75,7 +75,7 @@ type invitationState struct {
 // tellInvitationState answers the script of an invitation's page. It changes nothing, and all wrong links get one answer.
 func (p *enrolmentFlow) tellInvitationState(w http.ResponseWriter, r *http.Request) {
 	var state invitationState
-	if refund, ok := p.guard.ChargeAddress(r); ok {
+	if refund, ok := p.guard.ChargeLink(r, "invitation"); ok {
 		if state = p.readInvitationState(r); !state.IsOver {
 			refund()
 		}

@@ -21,12 +21,12 @@ func (p *site) addLinkRoutes(name string, next linkHandler, page func(*http.Requ
 			p.renderPage(w, r, again)
 			return
 		}
-		p.handleLinkWithRateLimit(w, r, l, next)
+		p.handleLinkWithRateLimit(w, r, name, l, next)
 	})
 }
 
-func (p *site) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, l letters.Link, next linkHandler) {
-	refund, ok := p.guard.ChargeAddress(r)
+func (p *site) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, page string, l letters.Link, next linkHandler) {
+	refund, ok := p.guard.ChargeLink(r, page)
 	if !ok {
 		p.showMessage(w, r, http.StatusTooManyRequests, notePage("note.too-many-tries"))
 	} else if !next(w, r, l) {

@@ -17,6 +17,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/mail"
 	"strongroom.internal/appliance/internal/people/texts"
@@ -148,6 +149,7 @@ func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(ctx)
 	}
 	r = r.WithContext(client.WithRules(r.Context(), wire.RulesExempt)) // accessRules replaces that for whatever opens an application
+	r = r.WithContext(client.WithSource(r.Context(), guard.DescribeSource(r)))
 	if p.site.isHTTPS {
 		w.Header().Set("Strict-Transport-Security", "max-age=31536000")
 	}

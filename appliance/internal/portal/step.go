@@ -348,6 +348,9 @@ func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s
 		p.showStep(w, r, s, errorFlash("step.pass.refused"), http.StatusBadRequest)
 	case err != nil:
 		said, status := p.logAndExplainError("asking for a second factor", err)
+		if r.PostForm.Get("code") != "" {
+			said = adviseNextCode(said, err)
+		}
 		p.showStep(w, r, s, said, status)
 	case s.Channel != "" && r.URL.Path == "/step/send":
 		p.showStep(w, r, s, explainCodeRefusal(answer).followedBy("code.last-may-work"), http.StatusBadRequest)

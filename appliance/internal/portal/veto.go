@@ -50,7 +50,7 @@ func (p *vetoFlow) vetoByText(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r.PostForm.Del("key") // the person may correct the name, and send the same form again
-	p.handleLinkWithRateLimit(w, r, letters.Link{Account: name, Token: wire.NewSecret(token)}, p.submitVetoForName)
+	p.handleLinkWithRateLimit(w, r, "veto", letters.Link{Account: name, Token: wire.NewSecret(token)}, p.submitVetoForName)
 }
 
 // submitVetoForName is submitVeto for a link that has a person's name in the place of their account. If the directory doesn't

@@ -29,6 +29,10 @@ const (
 	lineRefused     = "refused"
 	lineUnavailable = "unavailable" // trying again later can help
 	linePassword    = "password"    // followed by its length in bytes
+
+	// With Explain, one of these can follow lineUnavailable. An earlier module only logs it.
+	lineBusy    = "busy"
+	lineUnknown = "unknown" // the code may be spent
 )
 
 // Login is one attempt of one person.
@@ -49,6 +53,8 @@ type Login struct {
 	typedName string               // for messages: with a directory, Account becomes the name of the person's account
 	directory *directory.Directory // nil without one
 	person    directory.Person     // as it has found them
+
+	hasSentCode bool // which the cluster spends, unlike an app password
 }
 
 // DescribeService describes a PAM service for access rules. The person's address is the item PAM_RHOST.
@@ -67,7 +73,7 @@ func (l *Login) Run(ctx context.Context) error {
 	if l.Split != 0 {
 		return l.printPasswordLength()
 	}
-	err := l.authenticate(ctx)
+	err := l.authenticate(client.WithOneRound(ctx))
 	if problem, is := errors.AsType[*client.Problem](err); is && problem.Named("refused-by-rule") {
 		err = l.refuse("an access rule refuses the method")
 	}
@@ -76,7 +82,21 @@ func (l *Login) Run(ctx context.Context) error {
 		return term.WithExit(term.ExitRefused, err)
 	}
 	fmt.Fprint(l.Out, verdictLine(err))
+	if l.Explain && verdictLine(err) == lineUnavailable+"\n" {
+		fmt.Fprint(l.Out, l.causeLine(err))
+	}
 	return err
+}
+
+// causeLine returns the line that tells the module what to advise after an outage; empty for the general advice.
+func (l *Login) causeLine(err error) string {
+	switch {
+	case l.hasSentCode && errors.Is(err, client.ErrUnknownOutcome):
+		return lineUnknown + "\n"
+	case errors.Is(err, client.ErrOverloaded):
+		return lineBusy + "\n"
+	}
+	return ""
 }
 
 // textRequest ends a run in which the person has asked for a text message. The module reads one text in each run.
@@ -144,7 +164,7 @@ func (l *Login) authenticate(ctx context.Context) error {
 	}
 	// People also type their password here by mistake. It doesn't leave the machine.
 	if proof, ok := l.parseProof(text); ok {
-		proof.SignIn = signIn
+		proof.SignIn, l.hasSentCode = signIn, proof.AppPassword.IsZero()
 		asking := client.WithAddress(client.WithService(ctx, l.Service), l.Address)
 		answer, err := cluster.Verify(asking, l.Account, proof)
 		if err == nil && answer.Renamed && l.directory == nil {

@@ -27,6 +27,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -84,7 +85,7 @@ func (h *Handler) handleRequest(w http.ResponseWriter, r *http.Request) reply {
 		x.log.Info("invalid", "why", err)
 		return failureReply(http.StatusBadRequest, "The second-factor service can't use this request: "+err.Error()+".")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
+	ctx, cancel := context.WithTimeout(client.WithSource(r.Context(), url.PathEscape(from.Service)), askTimeout)
 	defer cancel()
 	if ctx, err = x.admitPerson(ctx, h.Gate); err != nil {
 		return x.replyToError(err)
@@ -273,5 +274,13 @@ func (x exchange) replyToError(err error) reply {
 		return replyToOutcome("")
 	}
 	x.log.Error("the cluster could not be asked, or refuses this connector, or the directory could not be asked", "error", err)
-	return failureReply(http.StatusServiceUnavailable, "The second-factor service is not available. Try again in a minute, or ask your help desk.")
+
+	message := "The second-factor service is not available. Try again in a minute, or ask your help desk."
+	switch {
+	case errors.Is(err, client.ErrUnknownOutcome):
+		message = "The second-factor service did not answer in time. If you have typed a code, wait for the next one."
+	case errors.Is(err, client.ErrOverloaded):
+		message = "The second-factor service is busy. Try again in a moment."
+	}
+	return failureReply(http.StatusServiceUnavailable, message)
 }

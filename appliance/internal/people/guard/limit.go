@@ -2,6 +2,7 @@ package guard
 
 import (
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -43,9 +44,22 @@ func clientNetwork(r *http.Request) string {
 	return n.String()
 }
 
-// ChargeAddress counts an attempt from the request's network. Call refund unless the attempt was wrong.
-func (g *Guard) ChargeAddress(r *http.Request) (refund func(), ok bool) {
-	return g.chargeBuckets(addressBucket(clientNetwork(r)))
+// DescribeSource names the request's origin for client.WithSource. One site can use all of an IPv6 /48, so its networks
+// share what one IPv4 address gets.
+func DescribeSource(r *http.Request) string {
+	at := ClientAddress(r).Unmap().WithZone("")
+	if !at.Is6() {
+		return at.String()
+	}
+	return netip.PrefixFrom(at, 48).Masked().String() + " " + clientNetwork(r)
+}
+
+// ChargeLink counts a token from the request's network, for the page to which its link leads. Call refund unless the token
+// was wrong. Each page has a bucket of its own, so that wrong tokens at one keep nobody in the same office from another.
+func (g *Guard) ChargeLink(r *http.Request, page string) (refund func(), ok bool) {
+	bucket := addressBucket(clientNetwork(r))
+	bucket.Key[2] = page
+	return g.chargeBuckets(bucket)
 }
 
 // ChargeKey counts an attempt of which one key gets ten, and then one a minute.
