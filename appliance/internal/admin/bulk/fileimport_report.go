@@ -81,7 +81,13 @@ func runWithProgress(t *term.Terminal, im *Import, verb string, rows []*Row, wor
 		for {
 			select {
 			case <-tick.C:
-				fmt.Fprintf(t.Err, "strongroom: %d of %d %s%s", im.Handled(), total, verb, end)
+				note := ""
+				if im.IsWaiting() {
+					note = busyNote
+				} else if end == "\r" {
+					note = strings.Repeat(" ", len(busyNote)) // overwrites it
+				}
+				fmt.Fprintf(t.Err, "strongroom: %d of %d %s%s%s", im.Handled(), total, verb, note, end)
 				shown = true
 			case <-stop:
 				if shown && end == "\r" {
@@ -96,6 +102,8 @@ func runWithProgress(t *term.Terminal, im *Import, verb string, rows []*Row, wor
 	<-stopped
 	return err
 }
+
+const busyNote = "; the TPMs are busy, and sign-ins go first"
 
 // reportDryRun says what a run would do.
 func (i *FileImport) reportDryRun(rows []*Row) error {

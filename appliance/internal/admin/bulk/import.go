@@ -57,6 +57,7 @@ type Import struct {
 
 	owners  map[string]Owner // by account; only of a file with logins
 	handled atomic.Int64
+	waiting atomic.Int64 // rows that busy TPMs have refused, and that are being repeated
 }
 
 // Handled is how many rows are settled so far. It may be called while Check or Run is under way.
@@ -173,15 +174,19 @@ func (im *Import) importRow(ctx context.Context, r *Row) error {
 	}
 	// From here on, a crash leaves a row that was sent.
 	sent, _ := im.Journal.findPending(r.Row)
-	request, cancel := im.newRequestContext(ctx, idempotencyKey(im.File, im.Target, r.Row, r.Account, sent.try))
-	defer cancel()
 	token := wire.NewCredential{
 		Authenticator: &wire.Authenticator{URI: wire.NewSecret(r.record.URI.Format())}, Invitation: r.invitation, CreateAccount: im.Create,
 	}
-	a, err := im.Cluster.AddCredential(request, r.Account, token)
+	var a *wire.Answer
+	key := idempotencyKey(im.File, im.Target, r.Row, r.Account, sent.try)
+	send := func(request context.Context) (err error) {
+		a, err = im.Cluster.AddCredential(request, r.Account, token)
+		return err
+	}
+	err = im.sendDespiteOverload(ctx, key, send)
 	if im.Create && (isProblem(err, "feature-level") || isProblem(err, "invalid")) { // a cluster below feature level 4 needs two requests
 		if token.CreateAccount, err = false, im.createAccount(ctx, r.Account); err == nil {
-			a, err = im.Cluster.AddCredential(request, r.Account, token)
+			err = im.sendDespiteOverload(ctx, key, send)
 		}
 	}
 	switch {

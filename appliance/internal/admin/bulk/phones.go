@@ -3,6 +3,7 @@ package bulk
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -235,10 +236,11 @@ var numberPunctuation = strings.NewReplacer("(", "", ")", "", ".", "", "/", "")
 
 // addPhones turns two-step verification on for an account, with phones that another system has verified.
 func (im *Import) addPhones(ctx context.Context, r *Row) error {
-	request, cancel := im.newRequestContext(ctx, "")
-	defer cancel()
-	a, err := im.Cluster.PutProtection(request, r.Account, wire.ProtectionChange{
-		Mode: wire.ProtectionTwoStep, Imported: true, Phones: r.phones,
+	var a *wire.Answer
+	change := wire.ProtectionChange{Mode: wire.ProtectionTwoStep, Imported: true, Phones: r.phones}
+	err := im.sendDespiteOverload(ctx, rand.Text(), func(request context.Context) (err error) {
+		a, err = im.Cluster.PutProtection(request, r.Account, change)
+		return err
 	})
 	if err != nil {
 		return r.settleIfRefused(err)
