@@ -17,6 +17,8 @@ import (
 type Timings struct {
 	// Verification is for a correct code of the current time step.
 	Verification time.Duration
+	// FurtherMAC is for one more MAC under a key that is loaded.
+	FurtherMAC time.Duration
 	// Enrolment is for making a seed, and sealing it for a device.
 	Enrolment time.Duration
 	// Signature is for one P-256 signature, as in a TLS handshake.
@@ -92,14 +94,21 @@ func (s *session) timeOperations(ctx context.Context) (timings Timings, _ error)
 	if err != nil {
 		return timings, err
 	}
-	timings.Verification, err = measureMedian(ctx, func() error {
-		defer s.Rest()
-		_, err := s.MAC(seed, sealed.Hash, [][]byte{make([]byte, 8)})
-		return err
-	})
+	timeMACs := func(count int) (time.Duration, error) {
+		return measureMedian(ctx, func() error {
+			defer s.Rest()
+			_, err := s.MAC(seed, sealed.Hash, slices.Repeat([][]byte{make([]byte, 8)}, count))
+			return err
+		})
+	}
+	threeMACs, err := timeMACs(3)
 	if err != nil {
 		return timings, err
 	}
+	if timings.Verification, err = timeMACs(1); err != nil {
+		return timings, err
+	}
+	timings.FurtherMAC = max(0, threeMACs-timings.Verification) / 2
 
 	timings.Signature, err = measureMedian(ctx, func() error {
 		_, err := s.tpm.sign(s.keyCache[identityHandle], trialDigest[:])

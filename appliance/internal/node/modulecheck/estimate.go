@@ -16,7 +16,20 @@ type Estimate struct {
 	// CodesPerSecond is how many correct codes one module verifies beside its node's own work.
 	CodesPerSecond float64 `json:"codes_per_second"`
 	Users          int     `json:"users_of_three_nodes"`
-	Assumptions    string  `json:"assumptions"`
+	// UsersBySignIn is Users if they all sign in in one other way. Only a TPM has it.
+	UsersBySignIn *UsersBySignIn `json:"users_by_sign_in,omitempty"`
+	Assumptions   string         `json:"assumptions"`
+}
+
+// UsersBySignIn has the users of three nodes for each kind of sign-in. They differ in the commands that a TPM gets.
+type UsersBySignIn struct {
+	Code            int `json:"code"` // of an app or a token: at the portal, through the agent, or at a gateway
+	Push            int `json:"push"` // the code that a trusted device shows after Allow
+	SMS             int `json:"sms"`
+	TrustedBrowser  int `json:"trusted_browser"`
+	PasswordAndCode int `json:"password_and_code"` // in one field, at a gateway that checks the password itself
+	AppPassword     int `json:"app_password"`
+	PAM             int `json:"pam"` // a code, and a TLS handshake for each login
 }
 
 // The assumptions of an estimate. They are those of "TPM chips" in performance.md.
@@ -29,19 +42,22 @@ const (
 )
 
 func newEstimate(verification, enrolment time.Duration, codesPerSecond float64) *Estimate {
-	users := estimatedNodes * codesPerSecond * peakLoad * rushDuration.Seconds() / peakToMean
-
 	return &Estimate{
 		VerificationMS: roundToDigits(verification.Seconds()*1000, 3),
 		EnrolmentMS:    roundToDigits(enrolment.Seconds()*1000, 3),
 		CodesPerSecond: roundToDigits(codesPerSecond, 2),
-		Users:          int(roundToDigits(min(users, maxUsers), 2)),
+		Users:          estimateUsers(codesPerSecond),
 		Assumptions: fmt.Sprintf("Each user sends one correct code within %.0f minutes. "+
 			"The peak is %d times the average load, and takes %.0f %% of the modules' rate. "+
 			"All %d nodes are up, each with a module of its own. "+
 			"Only the module was measured, so the estimate stops at %d users.",
 			rushDuration.Minutes(), peakToMean, peakLoad*100, estimatedNodes, maxUsers),
 	}
+}
+
+func estimateUsers(signInsPerSecond float64) int {
+	users := estimatedNodes * signInsPerSecond * peakLoad * rushDuration.Seconds() / peakToMean
+	return int(roundToDigits(min(users, maxUsers), 2))
 }
 
 // estimateForToken uses the rate of all sessions, with seeds that have to be unwrapped first, as in most sign-ins.
@@ -61,7 +77,25 @@ func estimateForTPM(t tpm.Timings) *Estimate {
 	ownShare := signingShare(3*t.Signature) + signingShare(t.Signature) +
 		t.Verification.Seconds()/secondsBetweenHealthChecks
 
-	return newEstimate(t.Verification, t.Enrolment, max(0, 1-ownShare)/t.Verification.Seconds())
+	perSecond := func(takes time.Duration) float64 { return max(0, 1-ownShare) / takes.Seconds() }
+	users := func(takes time.Duration) int { return estimateUsers(perSecond(takes)) }
+
+	code := t.Verification
+	testedMAC := 2 * code                  // with the self-test
+	twoPepperMACs := code + 2*t.FurtherMAC // their self-test is a third one
+
+	estimate := newEstimate(code, t.Enrolment, perSecond(code))
+	estimate.UsersBySignIn = &UsersBySignIn{
+		Code: users(code),
+		Push: users(testedMAC + code),
+		// The leader alone opens the number, computes the code and signs the notice.
+		SMS:             users(estimatedNodes*(twoPepperMACs+2*testedMAC) + code),
+		TrustedBrowser:  users(twoPepperMACs + code + t.Signature),
+		PasswordAndCode: users(twoPepperMACs + code),
+		AppPassword:     users(2 * (code + t.FurtherMAC)),
+		PAM:             users(t.Signature + code),
+	}
+	return estimate
 }
 
 // signingShare is the part of a TPM's time that a repeated round of signatures takes. A node starts the next round

@@ -1,7 +1,10 @@
 package modulecheck
 
 import (
+	"encoding/json"
+	"errors"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,13 +16,30 @@ import (
 
 // The rates in performance.md come from Speed.CodesPerSecond.
 func TestEstimateForATPMAgreesWithTheManual(t *testing.T) {
-	code := []tpm2.TPMCC{tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCFlushContext}
-	for _, speed := range swtpm.Speeds {
+	code := swtpm.SignInCommands["code"]
+	for _, speed := range slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds) {
+		twoMACs := slices.Insert(slices.Clone(code), 1, tpm2.TPMCCHMAC)
 		got := estimateForTPM(tpm.Timings{
 			Verification: speed.Takes(code, true), Signature: speed.Takes([]tpm2.TPMCC{tpm2.TPMCCSign}, true),
+			FurtherMAC: speed.Takes(twoMACs, true) - speed.Takes(code, true),
 		})
 		if want := speed.CodesPerSecond(code, true); math.Abs(got.CodesPerSecond/want-1) > 0.05 {
 			t.Errorf("%s: %v codes a second, want %.1f", speed.Chip, got.CodesPerSecond, want)
+		}
+
+		var users map[string]float64
+		encoded, err := json.Marshal(got.UsersBySignIn)
+		if err := errors.Join(err, json.Unmarshal(encoded, &users)); err != nil {
+			t.Fatal(err)
+		}
+		t.Logf("%s: %s", speed.Chip, encoded)
+		for kind, commands := range swtpm.SignInCommands {
+			if kind == "sms" { // all but the last three go to the leader's TPM
+				commands = slices.Concat(slices.Repeat(commands[:len(commands)-len(code)], estimatedNodes), code)
+			}
+			if want := float64(estimateUsers(speed.CodesPerSecond(commands, true))); math.Abs(users[kind]/want-1) > 0.1 {
+				t.Errorf("%s: %v users with %s, want %v", speed.Chip, users[kind], kind, want)
+			}
 		}
 	}
 }
