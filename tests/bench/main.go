@@ -49,6 +49,7 @@ var parts = []part{
 	{"large", measureLarge},
 	{"slow", measureSlowModule},
 	{"rush", measureRush},
+	{"overload", measureOverload},
 	{"floor", floor},
 	{"joins", compareJoins},
 	{"repairs", measureRepairs},
@@ -64,12 +65,12 @@ func mainCode() int {
 	flag.IntVar(&o.sessions, "sessions", hsm.DefaultSessions, "sessions of each slow module")
 	flag.StringVar(&o.vault, "vault", "vault", "the program vault; empty leaves it out")
 	flag.StringVar(&o.before, "before", "",
-		"the strongroom program of an earlier version, which the parts vault, slow, rush and joins measure too")
-	flag.StringVar(&o.chips, "chips", "AMD,Intel,STMicro,Nuvoton,Infineon",
-		"the makers of TPMs in the part rush, with commas between them. AMD-slow has the slower profile, "+
-			"and AMD/tpm0 has no resource manager")
+		"the strongroom program of an earlier version, which the parts vault, slow, rush, overload and joins measure too")
+	flag.StringVar(&o.chips, "chips", "",
+		"the makers of TPMs in the parts rush and overload, with commas between them: AMD, Intel, STMicro, Nuvoton and Infineon. "+
+			"AMD-slow has the slower profile, and in rush, AMD/tpm0 has no resource manager. Default: all for rush, the last two for overload")
 	flag.StringVar(&o.cgroup, "cgroup", findOwnCgroup(), "the cgroup's folder in which each server gets a CPU quota")
-	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, rush, floor, joins and repairs")
+	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, rush, overload, floor, joins and repairs")
 	flag.Parse()
 	names := strings.Split(*only, ",")
 	chosen := slices.DeleteFunc(parts, func(p part) bool { return !slices.Contains(names, p.name) })
@@ -78,7 +79,7 @@ func mainCode() int {
 		fmt.Fprintln(os.Stderr, "bench: -accounts must be at least 600, -rounds and -large at least 1, and nothing may follow the flags")
 		return 2
 	case len(chosen) != len(names):
-		fmt.Fprintln(os.Stderr, "bench: -only takes vault, agent, large, slow, rush, floor, joins and repairs, each at most once")
+		fmt.Fprintln(os.Stderr, "bench: -only takes vault, agent, large, slow, rush, overload, floor, joins and repairs, each at most once")
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

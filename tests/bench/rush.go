@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -29,8 +30,6 @@ const (
 	strangersPerNode = 8
 )
 
-var rightCodeCommands = []tpm2.TPMCC{tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCFlushContext}
-
 // rush is three nodes with TPMs of any speed, and two agents before them.
 type rush struct {
 	cluster    *product
@@ -51,7 +50,7 @@ type rushRow struct {
 func measureRush(ctx context.Context, o options, dir string) error {
 	speeds := slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds)
 	var timings []swtpm.Timing
-	for name := range strings.SplitSeq(o.chips, ",") {
+	for name := range strings.SplitSeq(cmp.Or(o.chips, "AMD,Intel,STMicro,Nuvoton,Infineon"), ",") {
 		chip, isDirect := strings.CutSuffix(name, "/tpm0")
 		i := slices.IndexFunc(speeds, func(s swtpm.Speed) bool { return s.Chip == chip })
 		if i < 0 {
@@ -119,7 +118,7 @@ func (r *rush) slowDownTPM(socket string) (net.Listener, error) {
 }
 
 func (r *rush) measureChip(ctx context.Context, timing swtpm.Timing) error {
-	capacity := float64(len(r.cluster.nodes)) * timing.CodesPerSecond(rightCodeCommands, timing.IsManaged)
+	capacity := float64(len(r.cluster.nodes)) * timing.CodesPerSecond(swtpm.SignInCommands["code"], timing.IsManaged)
 	// Enough people for two steps of time, and so many victims that none is locked before its row ends.
 	people, victims := max(0, int(60*capacity)-r.people.total), int(capacity)
 	if _, err := r.cluster.create(ctx, 8, people+victims, timed); err != nil {

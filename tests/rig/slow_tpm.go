@@ -16,8 +16,12 @@ import (
 
 // SlowTPM is a TPM of a rack that is as slow as a real chip behind /dev/tpmrm0.
 type SlowTPM struct {
-	hook atomic.Pointer[func(tpm2.TPMCC)]
+	hook  atomic.Pointer[func(tpm2.TPMCC)]
+	speed atomic.Pointer[swtpm.Speed]
 }
+
+// SetSpeed gives the TPM the timings of another chip. The zero value is as fast as swtpm.
+func (s *SlowTPM) SetSpeed(speed swtpm.Speed) { s.speed.Store(&speed) }
 
 // BeforeEachCommand replaces the function that sees each command first. While it blocks, the TPM hangs.
 func (s *SlowTPM) BeforeEachCommand(hook func(tpm2.TPMCC)) { s.hook.Store(&hook) }
@@ -38,11 +42,12 @@ func SlowDownTPM(t testing.TB, configFile string, speed swtpm.Speed) *SlowTPM {
 	t.Cleanup(func() { Check(t, proxy.Close()) })
 
 	chip := &SlowTPM{}
+	chip.SetSpeed(speed)
 	go swtpm.ServeWithTiming(proxy, fast, func(command tpm2.TPMCC) swtpm.Timing {
 		if hook := chip.hook.Load(); hook != nil {
 			(*hook)(command)
 		}
-		return swtpm.Timing{Speed: speed, IsManaged: true}
+		return swtpm.Timing{Speed: *chip.speed.Load(), IsManaged: true}
 	})
 	return chip
 }
