@@ -24,6 +24,7 @@ type exchange struct {
 	id      requestID
 	groups  layeh.Attributes // of the person, once the directory has named them
 
+	isRetransmitted bool           // after a transmission without an answer
 	passwordCheck   *passwordCheck // shared by all copies
 	isPasswordRight bool
 	ruleAdvice      string // for a person whom a rule refuses

@@ -49,10 +49,11 @@ type answerCache struct {
 
 // cachedAnswer is a request and its answer, which is nil until there is one.
 type cachedAnswer struct {
-	id     requestID
-	at     time.Time
-	answer []byte
-	leave  func() // gives its room back
+	id        requestID
+	at        time.Time
+	answer    []byte
+	isDropped bool   // it has ended without an answer, so a retransmission is decided anew
+	leave     func() // gives its room back
 }
 
 func newAnswerCache() *answerCache {
@@ -72,18 +73,25 @@ func (r *answerCache) lookUp(id requestID, now time.Time) (answer []byte, isKnow
 		r.order[0], r.order = nil, r.order[1:]
 	}
 
-	if a := r.seen[id]; a != nil {
+	if a := r.seen[id]; a != nil && !a.isDropped {
 		return a.answer, true
 	}
 	return nil, false
 }
 
-// reserve records a new request. Then ask the cluster, and call storeAnswer. It is false if the network has no room
-// left, or if another socket has just received the same request.
+// wasDropped reports whether an earlier transmission of a request has ended without an answer.
+func (r *answerCache) wasDropped(id requestID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.seen[id] != nil && r.seen[id].isDropped
+}
+
+// reserve records a request that lookUp doesn't know. Then ask the cluster, and call storeAnswer. It is false if the
+// network has no room left, or if another socket has just received the same request.
 func (r *answerCache) reserve(id requestID, from netip.Prefix, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.seen[id] != nil {
+	if a := r.seen[id]; a != nil && !a.isDropped {
 		return false
 	}
 	leave, hasRoom := r.room.Enter(from.String())
@@ -96,13 +104,11 @@ func (r *answerCache) reserve(id requestID, from netip.Prefix, now time.Time) bo
 	return true
 }
 
-// storeAnswer keeps the answer. If there is none, a retransmission counts as fresh.
+// storeAnswer keeps the answer. If there is none, a retransmission is decided anew.
 func (r *answerCache) storeAnswer(id requestID, answer []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.seen[id]; a != nil && answer != nil {
-		a.answer = answer
-		return
+	if a := r.seen[id]; a != nil {
+		a.answer, a.isDropped = answer, answer == nil
 	}
-	delete(r.seen, id)
 }

@@ -144,6 +144,7 @@ func (s *Server) handlePacket(b []byte, source netip.AddrPort, work *sync.WaitGr
 		return
 	}
 
+	x.isRetransmitted = s.answers.wasDropped(x.id)
 	leave, hasSlot := s.slots.enter(from.Network, x.gateway, request.Code)
 	if hasSlot && !s.answers.reserve(x.id, from.Network, time.Now()) {
 		leave()
@@ -160,11 +161,21 @@ func (s *Server) handlePacket(b []byte, source netip.AddrPort, work *sync.WaitGr
 	})
 }
 
+// describeSource names the request's lane at a busy TPM. Retransmissions have their own. Otherwise they would keep the
+// gateway's lane full for as long as it repeats, and new sign-ins would be refused after the overload has ended.
+func (x exchange) describeSource() string {
+	source := x.from.Network.String() + " " + x.gateway.String()
+	if x.isRetransmitted {
+		source += "/retransmitted"
+	}
+	return source
+}
+
 // answerRequest decides a new request, and sends the answer if there is one.
 func (x exchange) answerRequest(request *layeh.Packet, send func([]byte)) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience.RADIUS) // not that of Serve: it answers what it has begun
 	defer cancel()
-	r := x.decideRequest(client.WithSource(ctx, x.from.Network.String()+" "+x.gateway.String()), request)
+	r := x.decideRequest(client.WithSource(ctx, x.describeSource()), request)
 	if r.code == layeh.CodeAccessReject && r.prompt == "" {
 		r.prompt = x.composeHint()
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 
 	layeh "layeh.com/radius"
@@ -56,7 +57,7 @@ func TestRetransmissionGetsItsAnswerWithoutASlot(t *testing.T) {
 	}
 }
 
-func TestOverloadGetsSilenceAfterOneRound(t *testing.T) {
+func TestOverloadGetsSilenceAndRetransmissionsGetTheirOwnLane(t *testing.T) {
 	n := newNode(t)
 	sources := make(chan string, 100)
 	n.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -64,15 +65,19 @@ func TestOverloadGetsSilenceAfterOneRound(t *testing.T) {
 		w.Header().Set("Module-Wait", "1000")
 		problem(http.StatusServiceUnavailable, "overloaded", wire.EffectNone)(w)
 	})
-	r := newRig(t, n, Code)
+	r, request := newRig(t, n, Code), newRequest(t, "alice", "123456", nil)
 
-	r.send(t, newRequest(t, "alice", "123456", nil))
-	if source := <-sources; source != "127.0.0.0/8 127.0.0.1" {
-		t.Errorf("the source is %q", source)
+	for _, want := range []string{"127.0.0.0/8 127.0.0.1", "127.0.0.0/8 127.0.0.1/retransmitted"} {
+		var work sync.WaitGroup
+		r.server.handlePacket(request, netip.MustParseAddrPort("127.0.0.1:1645"), &work, func([]byte) { t.Error("it is answered") })
+		work.Wait()
+		if source := <-sources; source != want || len(sources) > 0 {
+			t.Errorf("the source is %q, want %q; %d more requests have followed", source, want, len(sources))
+		}
 	}
-	r.stop() // which finishes the request
 
-	if log := r.log.String(); len(sources) > 0 || strings.Contains(log, "Access-") || !strings.Contains(log, reasonOverloaded) {
-		t.Errorf("after %d more requests, the log has: %s", len(sources), log)
+	r.stop()
+	if log := r.log.String(); !strings.Contains(log, reasonOverloaded) {
+		t.Errorf("the log has: %s", log)
 	}
 }
