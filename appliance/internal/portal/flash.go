@@ -49,18 +49,16 @@ func (p *site) logAndExplainError(doing string, err error) (_ flash, status int)
 		p.Log.Info(doing, "refused", err)
 		return errorFlash(id), http.StatusBadRequest
 	}
-	if !errors.Is(err, client.ErrOverloaded) || p.overloadLog.isDue() {
+	if !errors.Is(err, client.ErrOverloaded) || isFirstInMinute(&p.overloadLogMinute) {
 		p.Log.Error(doing, "error", err)
 	}
 	return errorFlash(cmp.Or(id, "error.ours")), http.StatusServiceUnavailable
 }
 
-// minutely lets something happen once a minute, so that a flood doesn't fill the log.
-type minutely struct{ lastMinute atomic.Int64 }
-
-func (m *minutely) isDue() bool {
+// isFirstInMinute is true once a minute, so that a flood doesn't fill the log.
+func isFirstInMinute(lastMinute *atomic.Int64) bool {
 	minute := time.Now().Unix() / 60
-	return m.lastMinute.Swap(minute) != minute
+	return lastMinute.Swap(minute) != minute
 }
 
 // adviseNextCode corrects the message about a failed request that had a code. After an unknown outcome, the cluster may

@@ -36,7 +36,7 @@ type site struct {
 	offersNewPassword   bool         // people can change a password that they know
 	hasKeyInModule      func() bool  // the key that signs ID tokens
 	originWarningPeriod atomic.Int64 // the ten minutes in which the log last said that the origin is missing
-	overloadLog         minutely     // for calls that busy TPMs have refused
+	overloadLogMinute   atomic.Int64 // in which it last said that the cluster is overloaded
 	translatedPages     sync.Map     // by page and language
 
 	chooseLanguage func(preferenceLists ...string) texts.Language
