@@ -11,7 +11,7 @@ export PATH := $(PATH):/usr/local/go/bin
 export CGO_ENABLED := 1
 # Programs, tests and linters share their compiler flags. Otherwise, each would compile all packages again.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(shell PATH="$(PATH)" go env GOFLAGS 2>/dev/null))
-# Tests that start nodes give them this hardware.
+# The rack that a package's tests share gets this hardware.
 export STRONGROOM_HARDWARE = $(HARDWARE)
 # A program that is built with the race detector would else sleep for a second before it ends.
 export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/false-races'
@@ -75,7 +75,7 @@ fmt: go-version ## Format the code
 generate: go-version ## Write all generated files: encoders, the API's specification and client, the app, and the manual's references
 	go generate ./cluster/... ./api/... ./...
 
-##@ Before a merge (".ci/run full" has all checks)
+##@ Before a feature counts as finished (".ci/run full" runs these)
 
 .PHONY: e2e
 e2e: install-test test-programs ## Run the tests of "make test" and the slow ones: racks, scripts, browsers and random histories

@@ -1,4 +1,4 @@
-# Runs the stages of ".ci/run full" side by side, as root on Debian. That script has all checks, and installs what they need.
+# Runs the stages of ".ci/run full" side by side, as root on Debian. That script installs what they need.
 name: CI
 
 on:

@@ -123,7 +123,7 @@ type Command struct {
 type RequestID [16]byte
 
 // kind is the interface that each kind of command implements, in the file of its noun. To add a kind, write its struct
-// with these methods, add it to Command and to kinds, and run go generate.
+// with these methods, add it to Command and to kinds, and run make generate.
 type kind interface {
 	// operationName is its name in log entries. The names are signed: never change one.
 	operationName() string

@@ -1,5 +1,5 @@
 // Package long decides how much a random test tries. `make e2e` tries as much as catches the faults that the test is for;
-// `make long`, which sets STRONGROOM_LONG=1, tries all of it.
+// `make long STAGE=cases`, which sets STRONGROOM_LONG=1, tries all of it.
 package long
 
 import (

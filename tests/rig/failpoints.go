@@ -13,7 +13,7 @@ import (
 // FailpointFile is where the node of a chassis looks for the point at which it has to die: see package failpoint.
 func FailpointFile(c *firmwaresim.Chassis) string { return c.Dir() + "/failpoint" }
 
-// KillFirstNodeAt kills the first node that comes to each point while something is done, and then heals the rack.
+// KillFirstNodeAt kills the first node that comes to each point while do runs, and then heals the rack.
 // Use it for a point that belongs to a role, such as the leader or the node that a client asks. On a busy machine, a
 // role can pass to another node at any time.
 func (r *Rack) KillFirstNodeAt(t testing.TB, points []string, do func() error) {

@@ -2,7 +2,7 @@
 //
 // One operation is one row (operation.go): its route, who may call it, its documentation, and the function that does the work. The rows
 // are in the file of their noun. openapi.json, the page docs.html and the methods of the Go client are generated from the rows:
-// go generate ./api.
+// make generate.
 //
 // # The way of a request
 //

@@ -42,7 +42,7 @@ func TestGenerated(t *testing.T) {
 			continue
 		}
 		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s is not what the code makes: run go generate ./api", name)
+			t.Errorf("%s is not what the code makes: run make generate", name)
 		}
 	}
 }
