@@ -243,7 +243,7 @@ func TestANoticeThatGets410IsNotRepeatedSoon(t *testing.T) {
 func TestAHookThatHangsHoldsUpNobodyElse(t *testing.T) {
 	t.Parallel()
 	r, first, second := newRig(t), "a"+newTenant(), newTenant() // in the order in which they are served
-	var together, late, most atomic.Int32
+	var hung, together, late, most atomic.Int32
 	open := make(chan struct{})
 	hanging := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		select {
@@ -254,6 +254,7 @@ func TestAHookThatHangsHoldsUpNobodyElse(t *testing.T) {
 			defer together.Add(-1)
 			late.Add(1)
 		default:
+			hung.Add(1)
 			<-open
 		}
 		w.WriteHeader(http.StatusInternalServerError)
@@ -275,6 +276,14 @@ func TestAHookThatHangsHoldsUpNobodyElse(t *testing.T) {
 	r.create(t, second, "alice")
 	r.begin(t, second, "alice")
 	h.arrives(t, "alice", account.NoticeBegun)
+
+	// The posts that began before any failure must all have arrived, or they would count as later ones.
+	nodetest.Eventually(t, func() error {
+		if got := hung.Load(); got < 16 {
+			return fmt.Errorf("%d posts hang, want the 16 that a webhook gets at once", got)
+		}
+		return nil
+	})
 	release()
 	nodetest.Eventually(t, func() error {
 		if got := late.Load(); got < 5 {
