@@ -275,7 +275,9 @@ func (x exchange) dropForClusterError(err error) reply {
 		return x.dropRequest(reasonKeyRefused, err)
 	}
 	if errors.Is(err, client.ErrOverloaded) {
-		return x.dropRequest(reasonOverloaded, err)
+		silence := x.dropRequest(reasonOverloaded, err)
+		silence.isOverloaded = !errors.Is(err, client.ErrUnknownOutcome)
+		return silence
 	}
 	return x.dropRequest(reasonNoCluster, err)
 }

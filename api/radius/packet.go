@@ -104,6 +104,7 @@ type reply struct {
 	dependsOnRules bool // newer access rules may give another reply
 	refusesPerson  bool // whatever they have typed
 	staysSilent    bool // retransmissions get no answer either, and aren't decided again
+	isOverloaded   bool // there is no answer, because the TPMs have refused to check the proof
 
 	afterSending func() // work whose duration the sender must not see; may be nil
 }

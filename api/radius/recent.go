@@ -11,6 +11,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/internal/patience"
 )
 
 const (
@@ -54,13 +55,24 @@ type cachedAnswer struct {
 	answer    []byte
 	isDropped bool   // it has ended without an answer, so a retransmission is decided anew
 	leave     func() // gives its room back
+
+	firstAt      time.Time // of its first transmission
+	hasOtherDrop bool      // a transmission has failed for another reason than overload, so its code may be spent
+}
+
+// isTooLate reports whether a gateway would give up before busy TPMs have checked a retransmission. Its code would be
+// spent in vain. A gateway that still repeats after patience.Gateway has a longer limit.
+func (a *cachedAnswer) isTooLate(now time.Time) bool {
+	left := patience.Gateway - now.Sub(a.firstAt)
+	return !a.hasOtherDrop && left > 0 && left < patience.Try
 }
 
 func newAnswerCache() *answerCache {
 	return &answerCache{seen: map[requestID]*cachedAnswer{}, room: limit.Quota{Max: 2 * maxRecent}}
 }
 
-// lookUp returns the answer to a known request. It is nil while the request is being decided.
+// lookUp returns the answer to a known request. It is nil while the request is being decided, and while it is too
+// late to decide it anew.
 func (r *answerCache) lookUp(id requestID, now time.Time) (answer []byte, isKnown bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,7 +85,7 @@ func (r *answerCache) lookUp(id requestID, now time.Time) (answer []byte, isKnow
 		r.order[0], r.order = nil, r.order[1:]
 	}
 
-	if a := r.seen[id]; a != nil && !a.isDropped {
+	if a := r.seen[id]; a != nil && (!a.isDropped || a.isTooLate(now)) {
 		return a.answer, true
 	}
 	return nil, false
@@ -91,7 +103,8 @@ func (r *answerCache) wasDropped(id requestID) bool {
 func (r *answerCache) reserve(id requestID, from netip.Prefix, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.seen[id]; a != nil && !a.isDropped {
+	earlier := r.seen[id]
+	if earlier != nil && !earlier.isDropped {
 		return false
 	}
 	leave, hasRoom := r.room.Enter(from.String())
@@ -99,7 +112,10 @@ func (r *answerCache) reserve(id requestID, from netip.Prefix, now time.Time) bo
 		return false
 	}
 
-	a := &cachedAnswer{id: id, at: now, leave: leave}
+	a := &cachedAnswer{id: id, at: now, firstAt: now, leave: leave}
+	if earlier != nil {
+		a.firstAt, a.hasOtherDrop = earlier.firstAt, earlier.hasOtherDrop
+	}
 	r.seen[id], r.order = a, append(r.order, a)
 	return true
 }
@@ -109,6 +125,15 @@ func (r *answerCache) storeAnswer(id requestID, answer []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a := r.seen[id]; a != nil {
-		a.answer, a.isDropped = answer, answer == nil
+		a.answer, a.isDropped, a.hasOtherDrop = answer, answer == nil, answer == nil
+	}
+}
+
+// storeOverload replaces storeAnswer for a request that the TPMs have refused, and that has had no effect.
+func (r *answerCache) storeOverload(id requestID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a := r.seen[id]; a != nil {
+		a.isDropped = true
 	}
 }

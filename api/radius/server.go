@@ -187,7 +187,11 @@ func (x exchange) answerRequest(request *layeh.Packet, send func([]byte)) {
 			x.drops.add(x.gateway, "too much Proxy-State for an answer", err)
 		}
 	}
-	if !r.staysSilent {
+	switch {
+	case r.staysSilent:
+	case r.isOverloaded:
+		x.answers.storeOverload(x.id)
+	default:
 		x.answers.storeAnswer(x.id, answer)
 	}
 	if request.Code == layeh.CodeAccessRequest && answer != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	layeh "layeh.com/radius"
 
@@ -79,5 +80,31 @@ func TestOverloadGetsSilenceAndRetransmissionsGetTheirOwnLane(t *testing.T) {
 	r.stop()
 	if log := r.log.String(); !strings.Contains(log, reasonOverloaded) {
 		t.Errorf("the log has: %s", log)
+	}
+}
+
+func TestNoCodeIsSpentJustBeforeTheGatewayGivesUp(t *testing.T) {
+	network, id, first := netip.MustParsePrefix("192.0.2.0/24"), requestID{1}, time.Now()
+	refuse := func(c *answerCache) { c.storeOverload(id) }
+	lose := func(c *answerCache) { c.storeAnswer(id, nil) }
+
+	for name, c := range map[string]struct {
+		drops       []func(*answerCache) // of the transmissions so far, three seconds apart
+		next        time.Duration
+		wantDecided bool
+	}{
+		"with time left":           {[]func(*answerCache){refuse, refuse}, 6 * time.Second, true},
+		"in the last second":       {[]func(*answerCache){refuse, refuse, refuse}, 9 * time.Second, false},
+		"after an unknown outcome": {[]func(*answerCache){lose, refuse, refuse}, 9 * time.Second, true},
+		"from a patient gateway":   {[]func(*answerCache){refuse}, 10 * time.Second, true},
+	} {
+		cache := newAnswerCache()
+		for i, drop := range c.drops {
+			cache.reserve(id, network, first.Add(time.Duration(3*i)*time.Second))
+			drop(cache)
+		}
+		if _, isKnown := cache.lookUp(id, first.Add(c.next)); isKnown == c.wantDecided {
+			t.Errorf("a retransmission %s: decided anew is %v", name, !isKnown)
+		}
 	}
 }
