@@ -34,6 +34,7 @@ type company struct {
 	rows    *regexp.Regexp // selects them
 	atAll   []*path        // through all three nodes
 	atOne   []*path        // the same through the first node alone, which this machine can overload
+	tenfold []*path        // the same as atOne, with imitatePAM
 	noisy   *path          // another gateway of that RADIUS connector
 	portal  string         // the URL of that portal
 	oneNode []*firmwaresim.Chassis
@@ -72,6 +73,10 @@ func newCompany(b *testing.B) *company {
 		c.atAll[i].idle = c.atOne[i].idle
 	}
 	c.noisy.idle = c.atOne[1].idle
+
+	c.tenfold = slices.Clone(c.atOne)
+	c.tenfold[3] = c.imitatePAM("pam-tenfold", c.oneNode)
+	c.tenfold[3].idle = c.atOne[3].idle
 	return c
 }
 
@@ -142,7 +147,7 @@ func (c *company) measureLoads() {
 	for i := range c.atAll {
 		c.measureLoad("half, 3 nodes", c.atAll[i], 0.5, 3*c.capacityOf(c.atAll[i]))
 		c.measureLoad("3 times", c.atOne[i], 3, c.capacityOf(c.atOne[i]))
-		c.measureLoad("10 times", c.atOne[i], 10, c.capacityOf(c.atOne[i]))
+		c.measureLoad("10 times", c.tenfold[i], 10, c.capacityOf(c.atOne[i]))
 	}
 }
 
@@ -193,7 +198,7 @@ func (c *company) measureRecovery(p *path) (recovery time.Duration) {
 }
 
 func (c *company) measureFloods() {
-	agent, gateway, node := c.atOne[0], c.atOne[1], c.oneNode[0]
+	agent, node := c.atOne[0], c.oneNode[0]
 	frontend := c.newClient(c.issueKey("noisy"+strings.ToLower(c.speed.Chip)), c.oneNode)
 	peak := func(p *path) flood { return sendUsers(p, 3*c.capacityOf(p), func(outcome, time.Duration) {}) }
 
@@ -219,7 +224,7 @@ func (c *company) measureFloods() {
 		{"a stranger at the nodes' port", openConnections(c.oneNode, (*firmwaresim.Chassis).ClusterAddr), nil},
 	} {
 		if c.rows.MatchString(row.name) {
-			bystanders := slices.DeleteFunc([]*path{agent, gateway, c.atOne[2], c.atOne[3]}, func(p *path) bool { return p == row.source })
+			bystanders := slices.DeleteFunc(slices.Clone(c.atOne), func(p *path) bool { return p == row.source })
 			c.measureFlood(row.name, row.flood, bystanders)
 		}
 	}

@@ -87,7 +87,8 @@ func TestSignInsCostWhatTheEstimatesCount(t *testing.T) {
 			p, u := newOwner()
 			proof := wire.Verification{Browser: wire.NewSecret(rand.Text())}
 			signIn := p.Begin(0, wire.NewSignIn{Purpose: wire.PurposeBrowser})
-			first := wire.Verification{SignIn: signIn.ID, Code: wire.NewSecret(u.readCode()), Trust: &wire.NewCredential{Browser: proof.Browser}}
+			first := wire.Verification{SignIn: signIn.ID, Code: wire.NewSecret(u.readCode())}
+			first.Trust = &wire.NewCredential{Browser: proof.Browser}
 			proof.BrowserToken = p.Verify(0, first).Issued.BrowserToken
 			return func() { expectOutcome(t, wire.Accepted, p.Verify(0, proof)) }
 		},
@@ -145,7 +146,8 @@ func TestLastOfManyAuthenticatorsIsAccepted(t *testing.T) {
 				tries := 0
 				rig.Eventually(t, func(context.Context) error {
 					tries++
-					answer, err := frontend.Verify(client.WithIdempotencyKey(t.Context(), key), p.Account, wire.Verification{Code: code})
+					ctx := client.WithIdempotencyKey(t.Context(), key)
+					answer, err := frontend.Verify(ctx, p.Account, wire.Verification{Code: code})
 					if err == nil {
 						expectOutcome(t, wire.Accepted, answer)
 					}

@@ -50,7 +50,8 @@ func (s *site) signIn(t *testing.T, u *user) {
 	t.Helper()
 	frontend, key := s.tenant.Client(t), rand.Text()
 	rig.Eventually(t, func(ctx context.Context) error {
-		answer, err := frontend.Verify(client.WithIdempotencyKey(ctx, key), u.name, wire.Verification{Code: wire.NewSecret(u.readCode())})
+		proof := wire.Verification{Code: wire.NewSecret(u.readCode())}
+		answer, err := frontend.Verify(client.WithIdempotencyKey(ctx, key), u.name, proof)
 		if err == nil && answer.Outcome != wire.Accepted {
 			t.Fatalf("a right code is %s", answer.Outcome)
 		}

@@ -85,7 +85,8 @@ func repeatOneCode(c *client.Client) flood {
 
 func checkBrowsers(c *client.Client) flood {
 	return repeatInLoops(16, func(ctx context.Context) {
-		_, _ = c.Verify(ctx, "somebody", wire.Verification{Browser: wire.NewSecret(rand.Text()), BrowserToken: wire.NewSecret("made-up")})
+		proof := wire.Verification{Browser: wire.NewSecret(rand.Text()), BrowserToken: wire.NewSecret("made-up")}
+		_, _ = c.Verify(ctx, "somebody", proof)
 	})
 }
 
@@ -118,7 +119,10 @@ func (s *site) postVetoForms(portal string) flood {
 func openConnection(ctx context.Context, address string) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	dialer := tls.Dialer{NetDialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: strangersAddress}}, Config: &tls.Config{InsecureSkipVerify: true}}
+	dialer := tls.Dialer{
+		NetDialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: strangersAddress}},
+		Config:    &tls.Config{InsecureSkipVerify: true},
+	}
 	if conn, err := dialer.DialContext(ctx, "tcp", address); err == nil {
 		_ = conn.Close()
 	}
@@ -126,7 +130,9 @@ func openConnection(ctx context.Context, address string) {
 
 // openConnections opens 20 connections a second to a port of each node.
 func openConnections(nodes []*firmwaresim.Chassis, port func(*firmwaresim.Chassis) string) flood {
-	return arriveAtRandom(20*float64(len(nodes)), func(ctx context.Context, n int) { openConnection(ctx, port(nodes[n%len(nodes)])) })
+	return arriveAtRandom(20*float64(len(nodes)), func(ctx context.Context, n int) {
+		openConnection(ctx, port(nodes[n%len(nodes)]))
+	})
 }
 
 func reconnectInLoops(node *firmwaresim.Chassis) flood {
@@ -142,16 +148,18 @@ func restartVPN(gateway *path) flood {
 
 // importTokens runs the program's import with its default flags, and reports how it has ended if that is too early.
 func (s *site) importTokens(nodes []*firmwaresim.Chassis) flood {
-	config := s.writeConfig(s.issueKey("import"), nodes, "")
+	config := s.writeConfig(s.issueKey(fmt.Sprint("import", time.Now().Unix())), nodes, "")
 	return func(ctx context.Context) {
 		var uris strings.Builder
-		for range 5000 {
-			u := newUser(strings.ToLower(rand.Text()))
+		run := time.Now().Unix() % 10_000
+		for n := range 5000 {
+			u := newUser(fmt.Sprintf("imported.%d.%d", run, n))
 			fmt.Fprintf(&uris, "otpauth://totp/%s?secret=%s\n", u.name, base32.StdEncoding.EncodeToString(u.seed))
 		}
 		file := rig.Write(s.t, s.t.TempDir()+"/tokens.txt", uris.String())
 
-		program := exec.CommandContext(ctx, s.connectorProgram(), "account", "import", file, "--create-accounts", "--client-config", config)
+		program := exec.CommandContext(ctx, s.connectorProgram(),
+			"account", "import", file, "--create-accounts", "--client-config", config)
 		if said, err := program.CombinedOutput(); ctx.Err() == nil {
 			s.t.Errorf("the import has ended early: %v\n%s", err, said[max(0, len(said)-1000):])
 		}

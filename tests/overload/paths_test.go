@@ -5,6 +5,7 @@ package overload
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -20,6 +21,7 @@ import (
 	layeh "layeh.com/radius"
 	"layeh.com/radius/rfc2865"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
@@ -103,7 +105,7 @@ network = "%s/32"
 secret_file = "secret"
 service = "vpn"
 accepts = ["code"]
-allow_unsigned = true
+require_message_authenticator = false
 `
 
 // startRADIUS returns the paths through two gateways of one connector.
@@ -148,6 +150,30 @@ func (s *site) describePAM(keyName string, nodes []*firmwaresim.Chassis) *path {
 		case err == nil:
 			return accepted
 		case strings.Contains(string(said), "unavailable") && !strings.Contains(describeFailure(err), "outcome is unknown"):
+			return busy
+		}
+		return rejected
+	}}
+}
+
+// imitatePAM connects for each login as the program of PAM does, but from this process. Starting that program takes
+// about 40 ms of CPU time, so a small machine can't start enough for a tenfold load.
+func (s *site) imitatePAM(keyName string, nodes []*firmwaresim.Chassis) *path {
+	key := s.issueKey(keyName)
+
+	return &path{name: "PAM", cost: "pam", signIn: func(u *user) outcome {
+		c, err := s.Rack.Rack.Client(key, nodes...)
+		if err != nil {
+			return rejected
+		}
+		defer c.Close()
+
+		proof := wire.Verification{Code: wire.NewSecret(u.readCode())}
+		answer, err := c.Verify(client.WithOneRound(context.Background()), u.name, proof)
+		switch {
+		case err == nil && answer.Outcome == wire.Accepted:
+			return accepted
+		case errors.Is(err, client.ErrUnavailable):
 			return busy
 		}
 		return rejected
@@ -226,7 +252,8 @@ func newBrowser(portal string, transport http.RoundTripper) *browser {
 		}
 		return nil
 	}
-	return &browser{portal: portal, web: &http.Client{Transport: transport, Jar: jar, Timeout: rig.Patience, CheckRedirect: stayAtPortal}}
+	web := &http.Client{Transport: transport, Jar: jar, Timeout: rig.Patience, CheckRedirect: stayAtPortal}
+	return &browser{portal: portal, web: web}
 }
 
 func (b *browser) open(path string) { b.readPage(b.web.Get(b.portal + path)) }
