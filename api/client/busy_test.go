@@ -83,14 +83,15 @@ func TestWaitingRequestsShareOneHandshake(t *testing.T) {
 			var underWay, handshakes atomic.Int64
 			n := &node{Server: httptest.NewUnstartedServer(accepted)}
 			n.EnableHTTP2 = true
-			n.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			n.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+			n.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 				if handshakes.Add(1); underWay.Add(1) > 1 {
 					t.Error("two handshakes are under way")
 				}
 				defer underWay.Add(-1)
 				<-time.After(20 * time.Millisecond) // a TPM signs
 				return nil, nil
-			}}
+			}
 			n.StartTLS()
 			defer n.Close()
 			trust := n.trust()

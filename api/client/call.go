@@ -332,7 +332,8 @@ func parseModuleWait(h http.Header) (wait time.Duration, ok bool) {
 // the handshake, so the node didn't read the request.
 func transportError(addr string, err error) *attemptError {
 	if isBusyHandshake(err) {
-		return &attemptError{err: fmt.Errorf("asking %s: its TPM has no time for a new connection", addr), effect: wire.EffectNone, isBusy: true}
+		err = fmt.Errorf("asking %s: its TPM has no time for a new connection", addr)
+		return &attemptError{err: err, effect: wire.EffectNone, isBusy: true}
 	}
 	return &attemptError{
 		err:    fmt.Errorf("asking %s: %w", addr, stripURLFromError(err)),

@@ -68,9 +68,11 @@ func mainCode() int {
 		"the strongroom program of an earlier version, which the parts vault, slow, rush, overload and joins measure too")
 	flag.StringVar(&o.chips, "chips", "",
 		"the makers of TPMs in the parts rush and overload, with commas between them: AMD, Intel, STMicro, Nuvoton and Infineon. "+
-			"AMD-slow has the slower profile, and in rush, AMD/tpm0 has no resource manager. Default: all for rush, the last two for overload")
+			"AMD-slow has the slower profile, and in rush, AMD/tpm0 has no resource manager. "+
+			"Default: all for rush, the last two for overload")
 	flag.StringVar(&o.cgroup, "cgroup", findOwnCgroup(), "the cgroup's folder in which each server gets a CPU quota")
-	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, rush, overload, floor, joins and repairs")
+	const partNames = "vault, agent, large, slow, rush, overload, floor, joins and repairs"
+	only := flag.String("only", "vault", "the parts to measure, with commas between them: "+partNames)
 	flag.Parse()
 	names := strings.Split(*only, ",")
 	chosen := slices.DeleteFunc(parts, func(p part) bool { return !slices.Contains(names, p.name) })
@@ -79,7 +81,7 @@ func mainCode() int {
 		fmt.Fprintln(os.Stderr, "bench: -accounts must be at least 600, -rounds and -large at least 1, and nothing may follow the flags")
 		return 2
 	case len(chosen) != len(names):
-		fmt.Fprintln(os.Stderr, "bench: -only takes vault, agent, large, slow, rush, overload, floor, joins and repairs, each at most once")
+		fmt.Fprintln(os.Stderr, "bench: -only takes "+partNames+", each at most once")
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -14,13 +14,27 @@ const minOverloadRefusals = 20
 
 // overloadAdvice has the name of each class of work for people, and what to do if there is too much of it.
 var overloadAdvice = map[node.WorkClass]struct{ name, fix string }{
-	node.SignInWork:          {"sign-ins", "If this is your usual load, add nodes. Otherwise, find out why that client sends so many."},
-	node.ChangeWork:          {"enrolments and other changes", "Spread enrolments over more time, or find out why that client sends so many."},
-	node.GuessWork:           {"attempts after wrong codes", "Look for programs that repeat a saved code, or for an attacker, at that client."},
-	node.LinkWork:            {"tokens of links", "Block that source at the portal's proxy."},
-	node.ClientHandshakeWork: {"new connections", "Make that address keep its connections open, or block it. For many PAM logins, add nodes."},
-	node.MemberHandshakeWork: {"connections at the nodes' port", "Look for restarts of that node, or for another program on its machine."},
-	node.PeerStrangerWork:    {"connections at the nodes' port", "Let only nodes through the firewall to that port."},
+	node.SignInWork: {
+		"sign-ins", "If this is your usual load, add nodes. Otherwise, find out why that client sends so many.",
+	},
+	node.ChangeWork: {
+		"enrolments and other changes", "Spread enrolments over more time, or find out why that client sends so many.",
+	},
+	node.GuessWork: {
+		"attempts after wrong codes", "Look for programs that repeat a saved code, or for an attacker, at that client.",
+	},
+	node.LinkWork: {
+		"tokens of links", "Block that source at the portal's proxy.",
+	},
+	node.ClientHandshakeWork: {
+		"new connections", "Make that address keep its connections open, or block it. For many PAM logins, add nodes.",
+	},
+	node.MemberHandshakeWork: {
+		"connections at the nodes' port", "Look for restarts of that node, or for another program on its machine.",
+	},
+	node.PeerStrangerWork: {
+		"connections at the nodes' port", "Let only nodes through the firewall to that port.",
+	},
 }
 
 // checkModuleOverload names the origin of most refusals. It leaves out imports, which are meant to wait.

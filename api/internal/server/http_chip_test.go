@@ -241,14 +241,16 @@ func TestRefusalNamesTheClassTheClientAndTheSource(t *testing.T) {
 	if err != nil || at < 0 {
 		t.Fatalf("the status has %+v, %v", troubles, err)
 	}
-	if want := regexp.MustCompile(`refused 30 requests .* sign-ins from spiffe://.*/frontend/\S+ \(source "10.0.0.7"\)`); !want.MatchString(troubles[at].Text) {
+	wantText := regexp.MustCompile(`refused 30 requests .* sign-ins from spiffe://.*/frontend/\S+ \(source "10.0.0.7"\)`)
+	if !wantText.MatchString(troubles[at].Text) {
 		t.Errorf("the status says %q", troubles[at].Text)
 	}
 
 	page := httptest.NewRecorder()
 	r.api.Metrics().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	if want := regexp.MustCompile(`strongroom_module_refusals_total{client="frontend/[^/"]+",work="sign-in"} 29`); !want.Match(page.Body.Bytes()) {
-		t.Errorf("the metrics lack %v", want)
+	wantMetric := regexp.MustCompile(`strongroom_module_refusals_total{client="frontend/[^/"]+",work="sign-in"} 29`)
+	if !wantMetric.Match(page.Body.Bytes()) {
+		t.Errorf("the metrics lack %v", wantMetric)
 	}
 }
 
