@@ -110,7 +110,7 @@ func (q *ModuleQueue) AwaitTurn(ctx context.Context) (leave func(), err error) {
 		return nil, ErrOverloaded
 	}
 	if err != nil {
-		return nil, fmt.Errorf("waiting for the TPM: %w: %w: %w", hsm.ErrBusy, err, ErrUnavailable)
+		return nil, describeEndedWait(err)
 	}
 
 	w.hadTurn.Store(true)
@@ -119,6 +119,11 @@ func (q *ModuleQueue) AwaitTurn(ctx context.Context) (leave func(), err error) {
 		w.holdsTurn.Store(false)
 		endTurn()
 	}, nil
+}
+
+// describeEndedWait wraps the error of a context that has ended before its call reached the TPM.
+func describeEndedWait(err error) error {
+	return fmt.Errorf("waiting for the TPM: %w: %w: %w", hsm.ErrBusy, err, ErrUnavailable)
 }
 
 // ExpectedWait estimates how long such work would wait for the TPM now.

@@ -83,6 +83,44 @@ func TestOnlyARequestsFirstTurnIsRefused(t *testing.T) {
 	})
 }
 
+// slowPepper takes a second for each MAC, and returns early if its context ends, as the module's client does.
+type slowPepper struct{ Module }
+
+func (slowPepper) Pepper(ctx context.Context, _ [][]byte) ([][]byte, error) {
+	select {
+	case <-time.After(time.Second):
+		return nil, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func TestBegunCallEndsWithItsDeadlineButNotWithItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		module := queuedModule{slowPepper{}, &ModuleQueue{}}
+		timeCall := func(ctx context.Context) time.Duration {
+			began := time.Now()
+			_, _ = module.Pepper(WithWork(ctx, &Work{Class: LinkWork}), nil)
+			return time.Since(began)
+		}
+
+		leaving, hangUp := context.WithCancel(t.Context())
+		time.AfterFunc(time.Millisecond, hangUp)
+		if took := timeCall(leaving); took != time.Second {
+			t.Errorf("a caller that hangs up keeps its turn for %v of the TPM's second", took)
+		}
+		if took := timeCall(leaving); took != 0 {
+			t.Errorf("a caller that has left makes the TPM work for %v", took)
+		}
+
+		bounded, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if took := timeCall(bounded); took != time.Millisecond {
+			t.Errorf("a deadline of 1 ms ends the call after %v", took)
+		}
+	})
+}
+
 func TestNodesOwnWorkDoesntQueue(t *testing.T) {
 	q := &ModuleQueue{}
 	defer occupy(t, q)()
