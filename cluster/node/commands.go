@@ -182,6 +182,11 @@ func (n *Node) Commit(ctx context.Context, cmd *account.Command) (*account.State
 // maxEvaluations bounds how often an attempt is computed again because the account has changed meanwhile.
 const maxEvaluations = 5
 
+// maxEvaluationAge is how old an attempt's time may be when it is proposed, in milliseconds. A slow TPM can compare for
+// longer than the leader accepts a command's time. Then a wrong code would cost nothing, and a right one would never work.
+// A later time is safe, because the core computes the windows and the expiries again from it.
+const maxEvaluationAge account.Time = 4_000
+
 // Attempt judges one attempt to prove something, which is charged to the account. It calls evaluate with the account
 // (nil: there is none) and the command, to which evaluate adds its kind and what the module computed. If the account
 // changed meanwhile, it calls evaluate again. Attempts on one account wait for each other, so N guesses at once are N
@@ -227,6 +232,7 @@ func (n *Node) Attempt(
 		if err := evaluate(state, cmd); err != nil {
 			return result, 0, err
 		}
+		cmd.Time = max(cmd.Time, n.Time()-maxEvaluationAge)
 		result, position, err = n.Propose(ctx, cmd)
 		if err != nil {
 			return result, 0, err
