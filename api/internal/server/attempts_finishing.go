@@ -9,8 +9,8 @@ import (
 // finisher lets the check of a code go on without its caller, once the TPM has begun it. The cluster stores the result,
 // and the caller's retry gets that. Otherwise, a check that takes longer than one try would never end.
 //
-// Never use it for work whose answer shows a secret once, because nobody would see that secret. Nor for a browser's
-// check: a next token that is lost makes the old one look stolen.
+// Call followCaller before work whose answer shows a secret once, because nobody would see that secret. Never finish a
+// browser's check: a next token that is lost makes the old one look stolen.
 type finisher struct {
 	caller        context.Context
 	cancel        context.CancelFunc

@@ -23,8 +23,8 @@ const (
 	// that. Guesses still get a share of the TPM's time. Otherwise a stranger's would lock the owner out.
 	suspectFailures = 2
 
-	// repeatsSource is the lane of a client's requests that were answered before. Their codes are spent, so they must not
-	// be refused together with a flood of new ones. No header can name it, because it has a control character.
+	// repeatsSource is the lane of a client's requests that were answered before. Their codes are spent, so they are
+	// never refused, and don't wait behind a flood of new ones. No header can name it, because it has a control character.
 	repeatsSource = "\nrepeats"
 
 	// maxSource bounds the header Request-Source, in bytes.
@@ -82,7 +82,7 @@ func isSuspect(state *account.State) bool { return state != nil && state.Failure
 func (a *API) awaitAttemptsTurn(ctx context.Context, state *account.State, isRepeat bool) (leave func(), err error) {
 	w := exchangeFromContext(ctx).work
 	if isRepeat {
-		w.Source = repeatsSource
+		w.Source, w.Deadline, w.MaxBacklog = repeatsSource, time.Time{}, 0
 		return func() {}, nil // most repeats need nothing of the TPM, and the others queue when they do
 	}
 

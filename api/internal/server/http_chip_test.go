@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -18,14 +19,15 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
 
-// tokenAsTPM is a token that says that it is a TPM. A test can hold its comparisons and its MACs under the pepper up.
+// tokenAsTPM is a token that says that it is a TPM. A test can act when a comparison or a MAC under the pepper begins.
 type tokenAsTPM struct {
 	node.Module
-	beforeCall atomic.Pointer[func(context.Context)]
+	beforeCall atomic.Pointer[func()]
 }
 
 func (m *tokenAsTPM) Info() hsm.Info {
@@ -35,18 +37,18 @@ func (m *tokenAsTPM) Info() hsm.Info {
 }
 
 func (m *tokenAsTPM) Match(ctx context.Context, a *hsm.Attempt) (hsm.Matched, error) {
-	m.runHook(ctx)
+	m.runHook()
 	return m.Module.Match(ctx, a)
 }
 
 func (m *tokenAsTPM) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error) {
-	m.runHook(ctx)
+	m.runHook()
 	return m.Module.Pepper(ctx, messages)
 }
 
-func (m *tokenAsTPM) runHook(ctx context.Context) {
+func (m *tokenAsTPM) runHook() {
 	if hook := m.beforeCall.Swap(nil); hook != nil {
-		(*hook)(ctx)
+		(*hook)()
 	}
 }
 
@@ -84,17 +86,11 @@ func (r chipRig) refusedClasses() string {
 	return strings.Join(classes, " ")
 }
 
-// abandonNextCall runs a request whose caller leaves as soon as the module has begun. It returns when the node knows that.
+// abandonNextCall runs a request whose caller leaves as soon as the module has begun.
 func (r chipRig) abandonNextCall(t *testing.T, identity, path, body string) {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())
-	hook := func(inModule context.Context) {
-		leave()
-		select { // the node may ignore its caller, so it needn't ever end
-		case <-inModule.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	hook := func() { leave() }
 	r.chip.beforeCall.Store(&hook)
 
 	request := httptest.NewRequestWithContext(ctx, http.MethodPost, path, strings.NewReader(body))
@@ -290,6 +286,58 @@ func TestBegunCheckIsStoredForTheRetry(t *testing.T) {
 	answer := expect(t, wire.Accepted)(r.client(t, identity).Verify(retry, o.name, wire.Verification{Code: code}))
 	if !answer.Replayed {
 		t.Error("the retry was checked again")
+	}
+}
+
+func TestAbandonedCodeCountsButMakesNoDevice(t *testing.T) {
+	r := newRigWithChip(t)
+	o := r.owner(t, wire.Policy{})
+	_, device := newDevice(t)
+	signIn := o.begin(t, wire.NewSignIn{Purpose: wire.PurposeDevice, Device: &device})
+	before := len(o.account(t).Credentials)
+	abandon := func(code string) *account.State {
+		trust, err := json.Marshal(wire.NewCredential{Device: &device})
+		if err != nil {
+			t.Fatal(err)
+		}
+		body := fmt.Sprintf(`{"sign_in":%q,"code":%q,"trust":%s}`, signIn, code, trust)
+		r.abandonNextCall(t, "tenant/"+o.tenant+"/frontend/web", "/v1/accounts/alice/verifications", body)
+
+		state, err := r.Account(o.tenant, o.name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return state
+	}
+
+	if state := abandon(o.code(0).Reveal()); len(state.Credentials) != before || state.Failures != 0 {
+		t.Errorf("after a right code: %d more credentials, %d failures", len(state.Credentials)-before, state.Failures)
+	}
+	if state := abandon("000000"); state.Failures == 0 {
+		t.Error("a wrong code was a guess for free")
+	}
+}
+
+func TestRepeatThatNeedsTheChipIsNeverRefused(t *testing.T) {
+	r := newRigWithChip(t)
+	o := r.owner(t, wire.Policy{})
+	frontend := r.raw(t, "tenant/"+o.tenant+"/frontend/web")
+	target, body := "POST https://"+r.addr+"/v1/accounts/alice/verifications", `{"password_and_code":"secret`+o.code(0).Reveal()+`"}`
+	send(t, frontend, target, body, "Idempotency-Key", "1")
+
+	release := r.occupyChip(t)
+	repeated := make(chan reply, 1)
+	go func() { repeated <- send(t, frontend, target, body, "Idempotency-Key", "1") }()
+	for range 2 { // so it has waited for longer than a new request may
+		other := strings.Replace(target, "alice", "nobody", 1)
+		if got := send(t, frontend, other, body, "Idempotency-Key", "2"); got.problem() != "overloaded" {
+			t.Errorf("a new request gets %+v", got)
+		}
+	}
+	release()
+
+	if got := <-repeated; got.status != http.StatusOK {
+		t.Errorf("the repeat gets %+v", got)
 	}
 }
 

@@ -34,7 +34,10 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 	}
 
 	if device != nil {
-		proof.NewDevice = func() (*account.Credential, error) { return a.newDeviceCredential(ctx, c, r.Trust.Name, device) }
+		proof.NewDevice = func() (*account.Credential, error) {
+			c.finisher.followCaller() // only the answer has the seed
+			return a.newDeviceCredential(ctx, c, r.Trust.Name, device)
+		}
 	}
 	if err := a.checkSignInPolicy(c, r); err != nil {
 		return nil, err

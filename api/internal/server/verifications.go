@@ -56,7 +56,7 @@ func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.
 		return nil, err
 	}
 
-	if mayShowSeed := r.Trust != nil && r.Trust.Device != nil; !mayShowSeed {
+	if r.BrowserToken.IsZero() {
 		var end func()
 		ctx, end = a.allowFinishing(ctx, c)
 		defer end()
