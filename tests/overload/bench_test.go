@@ -219,7 +219,8 @@ func (c *company) measureFloods() {
 		{"a triple peak at the agent", peak(agent), agent},
 		{"a triple peak at a gateway", peak(c.noisy), nil},
 		{"the same, with a pause of the node", c.pauseDuring(peak(c.noisy), node), nil},
-		{"a stranger at the portal", c.postVetoForms(c.portal), nil},
+		{"a stranger at the portal", c.postVetoForms(c.portal, rig.Patience), nil},
+		{"the same, hanging up after 60 ms", c.postVetoForms(c.portal, 60*time.Millisecond), nil},
 		{"a stranger at the API's port", openConnections(c.oneNode, (*firmwaresim.Chassis).APIAddr), nil},
 		{"a stranger at the nodes' port", openConnections(c.oneNode, (*firmwaresim.Chassis).ClusterAddr), nil},
 	} {

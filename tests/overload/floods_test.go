@@ -106,9 +106,10 @@ func sendVetoes(c *client.Client, perSecond float64) flood {
 }
 
 // postVetoForms is a stranger at a portal.
-func (s *site) postVetoForms(portal string) flood {
+func (s *site) postVetoForms(portal string, hangsUpAfter time.Duration) flood {
 	stranger := newBrowser(portal, s.newTransport(strangersAddress))
 	stranger.open("/veto")
+	stranger.web.Timeout = hangsUpAfter
 	return arriveAtRandom(15, func(_ context.Context, n int) {
 		tab := *stranger
 		tab.submit("/veto/text", url.Values{"user": {fmt.Sprint("invented", n)}, "token": {inventLinkToken()}})
