@@ -48,6 +48,7 @@ type State struct {
 	Evictions     uint64
 	Recoveries    uint64
 	Check         time.Duration // that the last health check took
+	Command       time.Duration // that each of the last three commands took at least
 }
 
 // Reason returns the text of an error for State.Reason. It leaves out that the module is gone: State.Status says that.
@@ -72,7 +73,7 @@ func (p *Pool) State() State {
 	s.SessionsOpen, s.SessionsInUse, s.Waiting = int(c.open.Load()), int(c.inUse.Load()), int(c.waiting.Load())
 	s.Resident = p.resident.len()
 	s.Hits, s.Misses, s.Evictions, s.Recoveries = c.hits.Load(), c.misses.Load(), c.evictions.Load(), c.recoveries.Load()
-	s.Check = time.Duration(c.lastCheckTook.Load())
+	s.Check, s.Command = time.Duration(c.lastCheckTook.Load()), p.meter.CommandTime()
 	return s
 }
 

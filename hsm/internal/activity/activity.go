@@ -28,6 +28,9 @@ const (
 type Meter struct {
 	answered atomic.Uint64
 	pending  [Lengthy + 1]atomic.Int32
+
+	timed  atomic.Uint64   // ordinary commands that have ended
+	latest [3]atomic.Int64 // the durations of the last of them
 }
 
 // Process counts the commands of all modules that this process uses.
@@ -37,13 +40,14 @@ var Process Meter
 type Command struct {
 	meter *Meter
 	kind  Kind
+	began time.Time
 }
 
 // Begin records that a command is being sent. Call End when it has returned, even with an error.
 func (m *Meter) Begin(kind Kind) Command {
 	m.pending[kind].Add(1)
 	Process.pending[kind].Add(1)
-	return Command{m, kind}
+	return Command{m, kind, time.Now()}
 }
 
 // End records the answer to the command.
@@ -52,6 +56,16 @@ func (c Command) End() {
 		meter.answered.Add(1)
 		meter.pending[c.kind].Add(-1)
 	}
+
+	if m := c.meter; c.kind == Ordinary {
+		m.latest[m.timed.Add(1)%uint64(len(m.latest))].Store(int64(time.Since(c.began)))
+	}
+}
+
+// CommandTime returns the time of the fastest of the last three ordinary commands. So neither one stall nor a queue in
+// front of the module raises it.
+func (m *Meter) CommandTime() time.Duration {
+	return time.Duration(min(m.latest[0].Load(), m.latest[1].Load(), m.latest[2].Load()))
 }
 
 // limit returns how long the slowest pending command may take, or 0 if there is none.
