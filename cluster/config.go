@@ -68,6 +68,8 @@ type Config struct {
 
 	// Ready says, without waiting, whether this node serves its clients. Other nodes don't restart while it is false. Default: true.
 	Ready func() bool
+	// Fitness describes, without waiting, the node's module and webhooks. The engine adds the disk. Default: only the disk counts.
+	Fitness func() Fitness
 	// Logger gets what operators should see. Default: nothing is logged.
 	Logger hclog.Logger
 	// Clock is the node's wall clock, which is compared with those of its peers. Default: time.Now.

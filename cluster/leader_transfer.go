@@ -30,10 +30,15 @@ func (r *Raft) TransferLeadershipToReadyVoter(ctx context.Context) error {
 		return nil
 	}
 
+	return r.transferToRandomVoter(ctx, func(*Fitness) bool { return true })
+}
+
+// transferToRandomVoter has one of the ready voters take over whose Fitness is good enough.
+func (r *Raft) transferToRandomVoter(ctx context.Context, isFit func(*Fitness) bool) error {
 	members := r.knownMembers()
 	for _, i := range rand.Perm(len(members)) { // a voter that only claims to be ready must not get every try
 		m := members[i]
-		if m.Voter && m.ID != r.cfg.NodeID && r.isReadyToLead(ctx, m) {
+		if m.Voter && m.ID != r.cfg.NodeID && r.isReadyToLead(ctx, m, isFit) {
 			return r.awaitTransfer(ctx, func() raft.Future {
 				return r.raft.LeadershipTransferToServer(raft.ServerID(m.ID), peer.Address(m.ID, m.Address))
 			})
@@ -42,8 +47,8 @@ func (r *Raft) TransferLeadershipToReadyVoter(ctx context.Context) error {
 	return errNoReadyVoter
 }
 
-// isReadyToLead asks a member whether it serves its clients, has caught up, and isn't about to restart.
-func (r *Raft) isReadyToLead(ctx context.Context, m Member) bool {
+// isReadyToLead asks a member whether it serves its clients, has caught up, isn't about to restart, and is fit.
+func (r *Raft) isReadyToLead(ctx context.Context, m Member, isFit func(*Fitness) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Heartbeat/2)
 	defer cancel()
 
@@ -53,7 +58,7 @@ func (r *Raft) isReadyToLead(ctx context.Context, m Member) bool {
 	if err != nil || cbor.Unmarshal(body, &p) != nil {
 		return false
 	}
-	return !p.Unready && !p.Leaving && p.Applied+maxCatchUpLag >= applied
+	return !p.Unready && !p.Leaving && p.Applied+maxCatchUpLag >= applied && isFit(p.Fitness)
 }
 
 // awaitTransfer begins a transfer of leadership, and waits for its end.

@@ -12,6 +12,10 @@ import (
 // restartHeartbeats is how many heartbeats a member can be away before that is an error. A machine boots in this time.
 const restartHeartbeats = 300
 
+// steadyAfter is how long a member must have answered each ping, or none, before that says something about a link.
+// Otherwise, a restart would look like a cut link: the others notice it at different times.
+const steadyAfter = 10 * time.Second
+
 // absence is the time in which a member doesn't answer.
 type absence struct {
 	since time.Time
@@ -22,6 +26,12 @@ type absence struct {
 func (r *Raft) logAbsence(id string, err error) {
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
+	if err != nil {
+		delete(r.watch.present, id)
+	} else if r.watch.present[id].IsZero() {
+		r.watch.present[id] = time.Now()
+	}
+
 	a, away := r.watch.absent[id]
 	why := strings.TrimPrefix(fmt.Sprint(err), errNoLeader.Error()+": ")
 	switch {
@@ -36,6 +46,39 @@ func (r *Raft) logAbsence(id string, err error) {
 		r.watch.absent[id] = absence{a.since, true}
 		r.cfg.Logger.Error("a node stays away for longer than a restart takes", "node", id, "why", why)
 	}
+}
+
+// listSteadyMembers returns the members that have answered each of this node's pings for steadyAfter.
+func (w *peerWatch) listSteadyMembers() (ids []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id := range w.present {
+		if w.isSteady(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// isSteady reports whether a member has answered each ping for steadyAfter. The caller holds mu.
+func (w *peerWatch) isSteady(id string) bool {
+	_, isHeard := w.findCurrentReport(id)
+	return isHeard && time.Since(w.present[id]) >= steadyAfter
+}
+
+// findWitnessOfCutLink returns a member that reaches another one, which this node hasn't reached for steadyAfter. It
+// returns "" if there is none. The caller holds mu.
+func (w *peerWatch) findWitnessOfCutLink(id string, members []Member) string {
+	if a, isAbsent := w.absent[id]; !isAbsent || time.Since(a.since) < steadyAfter {
+		return ""
+	}
+
+	for _, m := range members {
+		if w.isSteady(m.ID) && slices.Contains(w.reports[m.ID].reaches, id) {
+			return m.ID
+		}
+	}
+	return ""
 }
 
 // quietLogger is the logger for the Raft library, which complains several times a second about a node that is away. It lowers

@@ -68,6 +68,8 @@ type pong struct {
 	Vouches    bool              `cbor:"17,keyasint,omitempty"` // a person has confirmed Clock
 	LogTime    int64             `cbor:"18,keyasint,omitempty"` // of its log's last entry, in Unix milliseconds
 	History    *historyAnswer    `cbor:"19,keyasint,omitempty"` // only if the ping has a historyMark
+	Fitness    *Fitness          `cbor:"20,keyasint,omitempty"`
+	Reaches    []string          `cbor:"21,keyasint,omitempty"` // see listSteadyMembers
 }
 
 // handlePing answers a ping. Its payload has, in CBOR, the ids of members that the other node doesn't know, or the address of that
@@ -95,9 +97,9 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 		LogMissing: r.writer.countMissingEntries(), WantsPad: r.fsm.eraser.needsPadding.Load(), Marks: true,
 		Reached: r.signedPosition.Load(), Yours: yours, Admissions: admissions,
 		Said: r.watch.ownExchangeMessage(), Level: r.cfg.Level,
-		Leaving: r.leaving.Load(), Unready: r.cfg.Ready != nil && !r.cfg.Ready(), Misses: r.findAbsentVoter(sender),
+		Leaving: r.leaving.Load(), Unready: !r.isReady(), Misses: r.findAbsentVoter(sender),
 		Step: r.wallClockLead(), Vouches: r.clock.isRecentlyConfirmed(), LogTime: r.fsm.time.Load(),
-		History: r.answerHistoryMark(payload),
+		History: r.answerHistoryMark(payload), Fitness: r.measureFitness(), Reaches: r.watch.listSteadyMembers(),
 	})
 }
 
@@ -137,7 +139,8 @@ type peerWatch struct {
 	mu       sync.Mutex // guards what follows
 	reports  map[string]peerReport
 	absent   map[string]absence
-	newcomer string // the node that this leader is adding, and must reach before it is a member
+	present  map[string]time.Time // since when a member has answered each ping
+	newcomer string               // the node that this leader is adding, and must reach before it is a member
 
 	ownMessage []byte            // to the others
 	keys       map[string][]byte // of other nodes (PKIX DER), by Config.Members and by admissions
@@ -167,11 +170,22 @@ type peerReport struct {
 	message     []byte   // see Exchange
 	level       uint32   // Config.Level
 	addresses   []Member // see searchMovedMember
+
+	isReady bool     // see Config.Ready
+	fitness *Fitness // nil for a node of an earlier release
+	reaches []string // see listSteadyMembers
+}
+
+// findCurrentReport returns a member's last report, and whether it has answered the last ping. The caller holds mu.
+func (w *peerWatch) findCurrentReport(id string) (_ peerReport, isHeard bool) {
+	report, hasReport := w.reports[id]
+	_, isAbsent := w.absent[id]
+	return report, hasReport && !isAbsent && time.Since(report.at) < pongValidFor
 }
 
 func (w *peerWatch) init(keys map[string][]byte) {
 	w.reports, w.absent, w.keys = map[string]peerReport{}, map[string]absence{}, map[string][]byte{}
-	w.rolledBack = map[string]bool{}
+	w.rolledBack, w.present = map[string]bool{}, map[string]time.Time{}
 	maps.Copy(w.keys, keys)
 }
 
@@ -318,6 +332,12 @@ func (r *Raft) pingMember(m Member) {
 	if len(p.Said) > maxExchangeBytes {
 		p.Said = nil
 	}
+	if p.Fitness != nil {
+		p.Fitness.trimToLimits()
+	}
+	reaches := slices.DeleteFunc(p.Reaches, func(id string) bool { return !peer.IsNodeID(id) })
+	reaches = slices.Clone(reaches[:min(len(reaches), maxMembers)])
+
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
 	// Of all offsets that fit, take the one nearest to the last one. Otherwise a slow answer would look like a wrong clock.
@@ -326,6 +346,7 @@ func (r *Raft) pingMember(m Member) {
 		at: time.Now(), offset: offset, step: p.Step, clockConfirmed: p.Vouches, logTime: p.LogTime,
 		applied: p.Applied, wantsPadding: p.WantsPad, knowsMarks: p.Marks,
 		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, message: p.Said, level: p.Level, addresses: p.Members,
+		isReady: !p.Unready, fitness: p.Fitness, reaches: reaches,
 	}
 }
 

@@ -186,7 +186,7 @@ func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 	}))
 	for _, loop := range []func(){
 		r.writer.run, r.index.run, r.fsm.eraser.run, r.fsm.states.run,
-		r.batchProposals, r.watchPeers, r.keepAdjustingSteadyClock, r.keepSigningPosition,
+		r.batchProposals, r.watchPeers, r.keepAdjustingSteadyClock, r.keepSigningPosition, r.handOverWhenSlow,
 		func() { r.watchLeaderChanges(observations) }, func() { r.replaceFailedLeaders(trans) },
 	} {
 		r.running.Go(loop)

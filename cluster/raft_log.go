@@ -60,16 +60,17 @@ type guardedStore struct {
 	deadline        time.Duration
 	fatal           func(error)
 	poisoned        atomic.Bool
+	times           writeTimes
 	never           chan struct{} // nil; tests close it to let go of what never returns
 }
 
-func (g *guardedStore) writeWithDeadline(what string, write func() error) error {
+func (g *guardedStore) writeWithDeadline(what string, deadline time.Duration, write func() error) error {
 	if g.poisoned.Load() {
 		return fmt.Errorf("%s: %w", what, errPoisoned)
 	}
 	done := make(chan error, 1) // the write may end after everyone has gone
 	go func() { done <- write() }()
-	if err := awaitDiskWrite(done, g.deadline); err != nil {
+	if err := awaitDiskWrite(done, deadline); err != nil {
 		err = fmt.Errorf("%s: %w", what, err)
 		g.poisoned.Store(true)
 		g.fatal(err)
@@ -100,11 +101,15 @@ func (g *guardedStore) StoreLogs(l []*raft.Log) error {
 	if g.writing != nil && len(l) > 0 {
 		g.writing.advance(l[len(l)-1].Index)
 	}
-	return g.writeWithDeadline("writing the Raft log", func() error { return g.logStore.StoreLogs(l) })
+
+	began := time.Now()
+	err := g.writeWithDeadline("writing the Raft log", g.deadline, func() error { return g.logStore.StoreLogs(l) })
+	g.times.record(began, time.Now())
+	return err
 }
 
 func (g *guardedStore) DeleteRange(low, high uint64) error {
-	return g.writeWithDeadline("truncating the Raft log", func() error {
+	return g.writeWithDeadline("truncating the Raft log", g.deadline, func() error {
 		last, err := g.LastIndex()
 		if err != nil {
 			return err
@@ -122,14 +127,17 @@ func (g *guardedStore) DeleteRange(low, high uint64) error {
 }
 
 func (g *guardedStore) Set(key, value []byte) error {
-	return g.blockOnError(g.writeWithDeadline("writing the vote", func() error { return g.logStore.Set(key, value) }))
+	return g.writeOrBlock("writing the vote", func() error { return g.logStore.Set(key, value) })
 }
 
 func (g *guardedStore) SetUint64(key []byte, value uint64) error {
-	return g.blockOnError(g.writeWithDeadline("writing the term", func() error { return g.logStore.SetUint64(key, value) }))
+	return g.writeOrBlock("writing the term", func() error { return g.logStore.SetUint64(key, value) })
 }
 
-func (g *guardedStore) blockOnError(err error) error {
+// writeOrBlock writes the term or the vote, and never returns an error. It allows twice the deadline, because these take
+// two syncs. Otherwise a leader with a slow disk would end as soon as it has handed over.
+func (g *guardedStore) writeOrBlock(what string, write func() error) error {
+	err := g.writeWithDeadline(what, 2*g.deadline, write)
 	if err != nil {
 		<-g.never
 	}

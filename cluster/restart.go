@@ -12,12 +12,20 @@ import (
 	"strongroom.internal/cluster/internal/peer"
 )
 
+// leaderlessHeartbeats is how long a node must have been without a leader before it restarts out of turn. An election is
+// shorter.
+const leaderlessHeartbeats = 10
+
 // AwaitTurn returns nil when this node can restart: all other voters are ready, and none of them is about to restart. Then no
 // other node gets its turn before this one is back. It tells why it waits, about once for each heartbeat.
 //
 // A node first says that it is leaving, and then asks the others. So if two try at once, at least one of them sees the
 // other, and steps back for a random time. A member that lies can hold up restarts, and nothing else.
+//
+// A node that has long had no leader needs no turn, because no commit depends on it. Its restart may be what the others are
+// waiting for, as after all nodes have moved.
 func (r *Raft) AwaitTurn(ctx context.Context, waiting func(why error)) error {
+	asked := time.Now()
 	for {
 		applied := r.fsm.progress.load()
 		select {
@@ -32,12 +40,19 @@ func (r *Raft) AwaitTurn(ctx context.Context, waiting func(why error)) error {
 				why = errors.Join(why, r.checkMemberCanGoOn(ctx, m, applied))
 			}
 		}
-		if why == nil {
+		if why == nil || r.hasLongBeenLeaderless(asked) {
 			return nil
 		}
 		r.leaving.Store(false)
 		waiting(why)
 	}
+}
+
+// hasLongBeenLeaderless reports whether this node has had no leader for leaderlessHeartbeats. The time before from doesn't
+// count, because a node that has just started may be about to join the others.
+func (r *Raft) hasLongBeenLeaderless(from time.Time) bool {
+	l := r.leadership.Load()
+	return l.leader == "" && min(time.Since(l.began), time.Since(from)) >= leaderlessHeartbeats*r.cfg.Heartbeat
 }
 
 // checkMemberCanGoOn asks whether a member can go on without this node.

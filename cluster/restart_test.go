@@ -55,3 +55,30 @@ func TestANodeGetsNoTurnWhileAnotherCannotSignHandshakes(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyANodeWithoutALeaderRestartsOutOfTurn(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, c *testCluster) {
+		awaitTurn := func(node int) error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			return c.engine(node).AwaitTurn(ctx, func(error) {})
+		}
+		leader := c.leader()
+		follower, last := (leader+1)%3, (leader+2)%3
+
+		c.cut(last)
+		for _, needed := range []int{leader, follower} {
+			if awaitTurn(needed) == nil {
+				t.Fatalf("node %d may restart, although the cluster serves only with it", needed)
+			}
+		}
+
+		c.cut(follower) // as if all had new addresses
+		for node := range 3 {
+			began := time.Now()
+			if err := awaitTurn(node); err != nil || time.Since(began) < 10*time.Second || time.Since(began) > 25*time.Second {
+				t.Errorf("node %d, after %v: %v", node, time.Since(began), err)
+			}
+		}
+	})
+}

@@ -55,6 +55,13 @@ type MemberStatus struct {
 	ClockOffset time.Duration `json:"clock_offset"` // its clock minus this node's, in nanoseconds
 	Applied     uint64        `json:"applied"`
 	Level       uint32        `json:"level"` // Config.Level; 0: this node hasn't heard it in the last seconds
+
+	// IsHeard says that it is this node, or has answered the last ping. Only then do the next two fields count.
+	IsHeard bool     `json:"-"`
+	IsReady bool     `json:"-"` // Config.Ready
+	Fitness *Fitness `json:"-"` // nil for a node of an earlier release; callers must not change it
+	// OnlyReachedBy names a member that reaches this one, while this node can't. So the link between the two is cut.
+	OnlyReachedBy string `json:"-"`
 }
 
 // Status tells how this node sees things now. It asks nobody.
@@ -73,13 +80,19 @@ func (r *Raft) Status() Status {
 	s.FreeBytes, s.DiskBytes, _ = diskSpace(r.cfg.DataDir)
 	s.Refused, s.ClockSteps = r.link.Refusals(), time.Duration(r.clock.stepsUsed.Load())
 	voters, heardOf := 0, 0
-	for _, m := range r.knownMembers() {
+	members := r.knownMembers()
+	for _, m := range members {
 		ms := MemberStatus{Member: m}
 		fresh := m.ID == r.cfg.NodeID
 		if fresh {
 			ms.LastContact, ms.Applied, ms.Level = r.cfg.Clock(), s.Applied, r.cfg.Level
+			ms.IsHeard, ms.IsReady, ms.Fitness = true, r.isReady(), r.measureFitness()
 		}
 		r.watch.mu.Lock()
+		if report, isHeard := r.watch.findCurrentReport(m.ID); isHeard {
+			ms.IsHeard, ms.IsReady, ms.Fitness = true, report.isReady, report.fitness
+		}
+		ms.OnlyReachedBy = r.watch.findWitnessOfCutLink(m.ID, members)
 		if h, ok := r.watch.reports[m.ID]; ok && !fresh {
 			age := time.Since(h.at)
 			ms.LastContact, ms.ClockOffset, ms.Applied = r.cfg.Clock().Add(-age), h.offset-r.clockAdjustment(), h.applied
@@ -99,6 +112,8 @@ func (r *Raft) Status() Status {
 	s.HasQuorum = voters > 0 && 2*heardOf > voters
 	return s
 }
+
+func (r *Raft) isReady() bool { return r.cfg.Ready == nil || r.cfg.Ready() }
 
 func (r *Raft) stateName() string {
 	all := r.knownMembers()
