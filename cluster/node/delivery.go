@@ -52,6 +52,7 @@ type queueState struct {
 	next        time.Time // of the next try
 	skippedUpTo uint64    // notices after this one don't wait for next
 	ahead       bool      // only such notices are under way
+	progress    deliveryProgress
 }
 
 // deliveryState is a leader's memory of what it delivers.
@@ -81,7 +82,7 @@ func (d *deliveryState) maxParallelPosts(h webhookKey) int {
 }
 
 // runNoticeDelivery posts pending notices while this node leads, until ctx ends.
-func (n *Node) runNoticeDelivery(ctx context.Context) error {
+func (n *Node) runNoticeDelivery(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	again := make(chan struct{}, 1)
@@ -91,7 +92,10 @@ func (n *Node) runNoticeDelivery(ctx context.Context) error {
 		rung, looked := n.Hooks.deliverySignal.waitChannel(), time.Now()
 		rest := followerRest
 		if n.cluster.Load() != nil && n.isLeader() {
-			trouble.warnOnce(ctx, n.Log, "reading the notices that wait", n.startDeliveries(ctx, &workers, again))
+			const task = "reading the notices that wait"
+			end := n.WatchTask(task, stallLimit)
+			trouble.warnOnce(ctx, n.Log, task, n.startDeliveries(ctx, &workers, again))
+			end()
 			rest = min(10*time.Since(looked), deliverEvery)
 		}
 		select {
@@ -100,7 +104,7 @@ func (n *Node) runNoticeDelivery(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-rung:
 		case <-again:
 		case <-tick:
@@ -164,7 +168,7 @@ func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, aga
 		state := d.queues[q]
 		state.busy, state.ahead = true, now.Before(state.next)
 		workers.Go(func() {
-			err := n.deliverQueue(ctx, q, list)
+			err := n.deliverQueue(ctx, q, list, &state.progress)
 			n.recordDeliveryResult(q, list[len(list)-1].Number, err)
 			select {
 			case again <- struct{}{}:
@@ -217,7 +221,7 @@ func (n *Node) recordDeliveryResult(q queueKey, last uint64, err error) {
 
 // deliverQueue posts an account's notices one after the other, and says which were taken. It passes over those that are
 // refused, and ends at any other failure.
-func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numbered) error {
+func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numbered, progress *deliveryProgress) error {
 	var taken []uint64
 	var failed error
 	for _, notice := range list {
@@ -225,7 +229,7 @@ func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numb
 			failed = errors.New("this node is no longer the leader")
 			break
 		}
-		err := n.postNotice(ctx, q, notice.Notice)
+		err := progress.annotate(n.postNotice(ctx, q, notice.Notice, progress))
 		if err == nil {
 			taken = append(taken, notice.Number)
 			continue
@@ -238,7 +242,8 @@ func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numb
 		return failed
 	}
 	failpoint.Hit("notice-posted")
-	return errors.Join(failed, n.removeNotices(ctx, q.webhook(), taken))
+	progress.begin(RecordingStep)
+	return errors.Join(failed, progress.annotate(n.removeNotices(ctx, q.webhook(), taken)))
 }
 
 // describeDelivery says how a notice waits for a TPM. Nobody could repeat it, so it is never refused. Codes have a lane
@@ -255,7 +260,8 @@ func describeDelivery(tenant string, kind account.NoticeKind) *Work {
 }
 
 // postNotice posts one notice to its webhook. It also returns nil for a notice that nobody needs any more.
-func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice) error {
+func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice, progress *deliveryProgress) error {
+	progress.begin(PreparingStep)
 	preparing, cancel := context.WithTimeout(WithWork(ctx, describeDelivery(q.tenant, notice.Kind)), prepareTimeout)
 	defer cancel()
 	w, found, err := n.Webhook(q.tenant, q.to)
@@ -275,7 +281,7 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 		return err
 	}
 
-	ctx, cancel = context.WithTimeout(ctx, postTimeout)
+	ctx, cancel = context.WithTimeout(progress.beginPosting(ctx), postTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {

@@ -26,6 +26,7 @@
 //	founding.go     creating a cluster
 //	joining.go      letting a node join
 //	membership.go   Run, which starts all background work; keeping Raft's members in line with the state
+//	upkeep.go       repeating background tasks, and reporting those that fail or hang
 //	moving.go       new addresses, and renewing the node's certificate
 //	certificates.go templates of certificates, and signing them
 //	authority.go    renewing the authority's certificate
@@ -46,13 +47,14 @@
 //	log.go          tiles, checkpoints and receipts
 //	search.go       searching it
 //	signing.go      signing checkpoints and states
-//	history.go      detecting a fork of the log (split brain)
+//	history.go      detecting a fork of the log (split brain); history_memory.go: remembering it
 //	witness.go      cosignatures of external witnesses; recent_checkpoints.go: those that come late
 //
 // Notices and other work of the leader:
 //
 //	notices.go      the bodies of notices, and streams of them
-//	delivery.go     posting them to webhooks
+//	delivery.go     posting them to webhooks; delivery_steps.go: which step holds them up
+//	fitness.go      probing webhooks, so that the engine can tell whether another node would deliver better
 //	outbox.go       how their delivery stands
 //	outside.go      the HTTP client and the retries for webhooks and witnesses
 //	sweeps.go       changes to all accounts of a tenant; erasing leavers

@@ -24,9 +24,16 @@ type forkProof struct {
 	localRoot  [audit.HashSize]byte // the root of this node's log at its size; zero: the tree isn't that long
 	signers    []string             // the members that have signed it
 	signedBoth []string             // those of them that have signed this node's history too, after the fork
+
+	damage error // of a saved proof that can't be read; the other fields are then empty
 }
 
 func (s *forkProof) Error() string {
+	if s.damage != nil {
+		return fmt.Sprintf(`the log has two histories, and this node's proof of that is lost: %v. See "Two histories" in incidents.md`,
+			s.damage)
+	}
+
 	who := "Compare what the nodes have signed."
 	if len(s.signedBoth) > 0 {
 		who = fmt.Sprintf("%v have signed both.", s.signedBoth)
@@ -64,16 +71,12 @@ func (n *Node) detectLogFork(context.Context) error {
 	if info == nil {
 		return nil
 	}
+	if second := n.fork.Load(); second != nil {
+		return n.followFork(second)
+	}
 	members, err := View(n, machine.State.Members)
 	if err != nil {
 		return err
-	}
-	if second := n.fork.Load(); second != nil {
-		if !slices.ContainsFunc(members, func(m machine.Member) bool { return m.Votes() && slices.Contains(second.signers, m.ID) }) {
-			n.Log.Info("all nodes that have signed another history of the log are removed: this node answers again")
-			n.fork.Store(nil)
-		}
-		return nil
 	}
 	heads, err := n.Engine.Log().Heads()
 	if err != nil {
@@ -137,7 +140,7 @@ func (n *Node) detectLogFork(context.Context) error {
 		}
 		n.Log.Error("this node refuses all requests from now on", "error", second)
 		n.fork.Store(second)
-		return nil
+		return n.saveFork(second)
 	}
 	return errors.Join(errs...)
 }

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/machine"
@@ -26,56 +25,66 @@ const (
 // Run does a node's own upkeep until ctx ends. Some of it is the leader's alone, such as bringing Raft's members in line
 // with the state's. It returns an error only when this node must not go on: ErrRolledBack.
 func (n *Node) Run(ctx context.Context) error {
-	group, working := errgroup.WithContext(ctx)
-	group.Go(func() error { return n.evictChangedSeeds(working) })
-	for task, run := range map[string]func(context.Context) error{
-		"installing the cluster's keys":  n.installClusterKeys,
-		"checking the log's files":       n.recordLogHealth,
-		"logging the node's start":       n.logKeysInstalled,
-		"updating Raft's members":        n.reconcileRaftMembers,
-		"pruning the log's files":        n.pruneLogFiles,
-		"deleting old log entries":       n.expireLogEntries,
-		"asking the witnesses":           n.collectCosignatures,
-		"updating the daily keys":        n.maintainDayKeys,
-		"logging refusals":               n.logAllRefusals,
-		"logging reads":                  n.logDueReads,
-		"logging uses of the backup key": n.logWaitingBackupUses,
-		"indexing notices":               n.indexNotices,
-		"updating the wrapping keys":     n.maintainWrappingKeys,
-		"counting seeds to re-wrap":      n.countOldSeals,
-		"counting secrets of old keys":   n.countLeftovers,
-		"recording the clients' roots":   n.commitRootReports,
-		"comparing the nodes' logs":      n.detectLogFork,
-		"updating the feature level":     n.persistAndRaiseLevel,
-		"announcing its addresses":       n.announceAddresses,
-		"counting accounts":              n.countAccounts,
-		"erasing offboarded accounts":    n.eraseLeavers,
-		"erasing expired sessions":       n.eraseSessions,
-		"expiring undelivered logouts":   n.newLogoutAgeing(),
-		"logging counted refusals":       n.logCountedRefusals,
-		"forgetting expired names":       n.forgetExpiredNames,
-		"removing expired notices":       n.removeExpiredNotices,
-		"correcting the cluster's time":  n.voteForClockCorrection,
-		"recording the cluster's uptime": n.recordUptime,
-		"logging the TPM's overload":     n.logOverload,
-		"sweeping accounts":              n.advanceSweeps,
-	} {
-		group.Go(func() error { return n.runPeriodically(working, task, run) })
+	working, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+
+	var tasks sync.WaitGroup
+	for _, task := range n.listTasks() {
+		tasks.Go(func() { n.RunTask(working, task) })
 	}
-	group.Go(func() error { return n.runLogSigning(working) })
-	group.Go(func() error { return n.runNoticeDelivery(working) })
-	err := group.Wait()
+	tasks.Go(func() { n.evictChangedSeeds(working) })
+	tasks.Go(func() { n.runNoticeDelivery(working) })
+	tasks.Go(func() { stop(n.runLogSigning(working)) })
+
+	<-working.Done()
+	n.AwaitTasks(&tasks)
 	if ctx.Err() != nil {
 		return nil
 	}
-	return err
+	return context.Cause(working)
 }
 
-func (n *Node) evictChangedSeeds(ctx context.Context) error {
+func (n *Node) listTasks() []Task {
+	return []Task{
+		{Name: "installing the cluster's keys", Run: n.installClusterKeys},
+		{Name: "checking the log's files", Run: n.recordLogHealth},
+		{Name: "logging the node's start", Run: n.logKeysInstalled},
+		{Name: "updating Raft's members", Run: n.reconcileRaftMembers, IsLong: true},
+		{Name: "pruning the log's files", Run: n.pruneLogFiles, IsLong: true},
+		{Name: "deleting old log entries", Run: n.expireLogEntries, IsLong: true},
+		{Name: "asking the witnesses", Run: n.collectCosignatures, IsLong: true},
+		{Name: "updating the daily keys", Run: n.maintainDayKeys, IsLong: true},
+		{Name: "logging refusals", Run: n.logAllRefusals},
+		{Name: "logging reads", Run: n.logDueReads},
+		{Name: "logging uses of the backup key", Run: n.logWaitingBackupUses},
+		{Name: "indexing notices", Run: n.indexNotices},
+		{Name: "updating the wrapping keys", Run: n.maintainWrappingKeys, IsLong: true},
+		{Name: "counting seeds to re-wrap", Run: n.countOldSeals, IsLong: true},
+		{Name: "counting secrets of old keys", Run: n.countLeftovers, IsLong: true},
+		{Name: "recording the clients' roots", Run: n.commitRootReports},
+		{Name: "comparing the nodes' logs", Run: n.detectLogFork},
+		{Name: "updating the feature level", Run: n.persistAndRaiseLevel},
+		{Name: "announcing its addresses", Run: n.announceAddresses},
+		{Name: "counting accounts", Run: n.countAccounts, IsLong: true},
+		{Name: "erasing offboarded accounts", Run: n.eraseLeavers, IsLong: true},
+		{Name: "erasing expired sessions", Run: n.eraseSessions, IsLong: true},
+		{Name: "expiring undelivered logouts", Run: n.newLogoutAgeing()},
+		{Name: "logging counted refusals", Run: n.logCountedRefusals},
+		{Name: "forgetting expired names", Run: n.forgetExpiredNames},
+		{Name: "removing expired notices", Run: n.removeExpiredNotices, IsLong: true},
+		{Name: "probing webhooks", Run: n.probeWebhooks},
+		{Name: "correcting the cluster's time", Run: n.voteForClockCorrection},
+		{Name: "recording the cluster's uptime", Run: n.recordUptime},
+		{Name: "logging the TPM's overload", Run: n.logOverload},
+		{Name: "sweeping accounts", Run: n.advanceSweeps, IsLong: true},
+	}
+}
+
+func (n *Node) evictChangedSeeds(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case a := <-n.Hooks.changed:
 			n.Pool.Forget(a.tenant, a.account)
 		}
@@ -172,7 +181,9 @@ func (n *Node) reconcileRaftMembers(ctx context.Context) error {
 // at its address before it has its identity on disk: a join whose answer was lost costs no id.
 func (n *Node) addRaftMember(ctx context.Context, m machine.Member) error {
 	if !m.Joined {
-		probe, err := (&net.Dialer{Timeout: reachTimeout}).DialContext(ctx, "tcp", m.ClusterAddr)
+		reaching, cancel := context.WithTimeout(ctx, reachTimeout)
+		defer cancel()
+		probe, err := n.Dial(reaching, "tcp", m.ClusterAddr)
 		if err != nil {
 			return reportedError{fmt.Errorf("waiting for node %s: %w", m.ID, err)}
 		}

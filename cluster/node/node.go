@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"sync/atomic"
@@ -68,6 +69,9 @@ type Config struct {
 	// NotesDir is the folder in which uses of a backup's key wait for their log entries. Empty: they wait in memory.
 	NotesDir string
 
+	// Dial opens connections to webhooks, witnesses and new members. Nil: a net.Dialer does.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	Now     func() time.Time // nil: time.Now
 	Rand    io.Reader        // nil: crypto/rand.Reader
 	Version string
@@ -99,6 +103,7 @@ type Node struct {
 	witnesses        map[audit.Witness]*witnessState // of collectCosignatures's goroutine alone
 	witnessTroubles  atomic.Pointer[[]WitnessTrouble]
 	fork             atomic.Pointer[forkProof]
+	isForkSaved      bool                          // in Memory; of detectLogFork's goroutine alone
 	checkpointsAhead map[string]machine.Checkpoint // of other nodes, that this node's log hasn't reached; of detectLogFork's goroutine alone
 	http             *http.Client                  // for witnesses and webhooks
 	checkpointSignal signal                        // fired when there may be a new checkpoint
@@ -110,6 +115,7 @@ type Node struct {
 	refusals         refusalCounter
 	notFoundRefusals refusalCounter // of commands about what doesn't exist
 	delivery         deliveryState
+	probes           webhookProbes
 	noticesExpiredAt time.Time // of removeExpiredNotices's goroutine alone
 	days             dayKeyState
 	upkeep           upkeepState
@@ -149,6 +155,9 @@ func New(c Config) (*Node, error) {
 	if c.Locate == nil {
 		c.Locate = func(netip.Addr) account.Place { return account.Place{} }
 	}
+	if c.Dial == nil {
+		c.Dial = new(net.Dialer).DialContext
+	}
 	if c.Hooks == nil {
 		c.Hooks = SetHooks(c.Machine)
 	}
@@ -158,12 +167,15 @@ func New(c Config) (*Node, error) {
 	if c.Queue != nil {
 		c.Pool = queuedModule{c.Pool, c.Queue}
 	}
-	return &Node{
+
+	n := &Node{
 		Config:           c,
 		pruned:           map[string]int64{},
 		checkpointsAhead: map[string]machine.Checkpoint{},
-		http:             newExternalHTTPClient(),
-	}, nil
+		http:             newExternalHTTPClient(c.Dial),
+	}
+	n.loadFork()
+	return n, nil
 }
 
 // IDEncoding writes ids and tokens: lower-case base32 without padding.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"strconv"
@@ -20,11 +21,17 @@ const (
 // newExternalHTTPClient returns the client for webhooks and witnesses. It follows no redirects, and takes proxies and
 // authorities from the environment. It pings, because a request that times out doesn't end an HTTP/2 connection: after a load
 // balancer's failover, all requests would go into the dead one.
-func newExternalHTTPClient() *http.Client {
+func newExternalHTTPClient(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Client {
+	dialInTime := func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, postTimeout)
+		defer cancel()
+		return dial(ctx, network, address)
+	}
+
 	return &http.Client{
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: postTimeout,
-			DialContext: (&net.Dialer{Timeout: postTimeout}).DialContext, IdleConnTimeout: 90 * time.Second,
+			DialContext: dialInTime, IdleConnTimeout: 90 * time.Second,
 			HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAfter},
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -29,7 +29,7 @@ func TestADeadHTTP2ConnectionIsReplaced(t *testing.T) {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
-	client := newExternalHTTPClient()
+	client := newExternalHTTPClient(new(net.Dialer).DialContext)
 	defer client.CloseIdleConnections()
 	transport := client.Transport.(*http.Transport)
 	transport.TLSClientConfig = server.Client().Transport.(*http.Transport).TLSClientConfig.Clone()

@@ -59,14 +59,19 @@ func (n *Node) runLogSigning(ctx context.Context) error {
 	tick := time.Tick(checkpointEvery)
 	var trouble errorLogger
 	for {
+		const task = "signing the audit log"
+		end := n.WatchTask(task, stallLimit)
 		err := n.signPendingCheckpoint(ctx)
 		if errors.Is(err, ErrRolledBack) {
+			end()
 			return err
 		}
-		n.upkeep.recordResult("signing the audit log", err, time.Now())
+		n.upkeep.recordResult(task, err, time.Now())
 
 		// A leader that can't sign, because it is still fetching its log or its module is away, asks the others all the same.
 		trouble.warnOnce(ctx, n.Log, "signing the log", errors.Join(err, n.proposeCheckpointAsLeader(ctx), n.signMarkedState(ctx)))
+		end()
+
 		select {
 		case <-ctx.Done():
 			return nil

@@ -1,10 +1,15 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/cluster"
 	"strongroom.internal/hsm"
@@ -46,4 +51,39 @@ func TestUpkeepReportsOnlyLastingFailures(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
+}
+
+func TestTaskThatHangsIsReportedAndDoesNotBlockTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &Node{Config: Config{Log: hclog.NewNullLogger()}}
+		ctx, stop := context.WithCancel(t.Context())
+		release := make(chan struct{})
+		defer close(release)
+
+		var tasks sync.WaitGroup
+		hang := func(context.Context) error { <-release; return nil }
+		for _, task := range []Task{
+			{Name: "hanging", Run: hang},
+			{Name: "long", Run: hang, IsLong: true},
+			{Name: "quick", Run: func(context.Context) error { return nil }},
+		} {
+			tasks.Go(func() { n.RunTask(ctx, task) })
+		}
+
+		for _, step := range []struct {
+			wait time.Duration
+			want int
+		}{{stallLimit - time.Second, 0}, {time.Second, 1}, {longStallLimit, 2}} {
+			<-time.After(step.wait)
+			if got := n.upkeep.listFailures(); len(got) != step.want || step.want > 0 && got[0].Task != "hanging" {
+				t.Errorf("after %v more: %v", step.wait, got)
+			}
+		}
+
+		stop()
+		began := time.Now()
+		if n.AwaitTasks(&tasks); time.Since(began) != taskStopTimeout {
+			t.Errorf("the end took %v", time.Since(began))
+		}
+	})
 }

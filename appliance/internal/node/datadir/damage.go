@@ -23,6 +23,8 @@ func newDamagedError(dir, name string, reason error) error {
 		fix = "Copy it from another node, or from an operator's credentials"
 	case signedCheckpointFile:
 		fix = "Unless this disk was rolled back to a snapshot, delete the file, and start the node"
+	case forkFile:
+		fix = "Once only nodes with this node's history are left, delete the file, and restart the node"
 	}
 	return &durable.DamagedError{Path: filepath.Join(dir, name), Err: reason, Fix: fix}
 }

@@ -23,6 +23,7 @@ const (
 	AuthorityFile        = "authority.pem"
 	FoundingFile         = "founding.json"          // while init has not finished
 	signedCheckpointFile = "signed-checkpoint.json" // which checkpoint this node signed last
+	forkFile             = "fork.json"              // while the log has two histories
 	ClusterDir           = "cluster"                // the engine's own
 )
 

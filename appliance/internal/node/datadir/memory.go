@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,8 +14,8 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// Memory is a node.Memory in the data directory: it keeps the checkpoint that the node signed last, the feature level and
-// authority.pem.
+// Memory is a node.Memory in the data directory: it keeps the checkpoint that the node signed last, the feature level,
+// authority.pem, and the proof of a fork.
 type Memory struct {
 	Dir  string
 	mu   sync.Mutex
@@ -81,4 +82,28 @@ func (m *Memory) KeepAuthority(certificates []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return durable.WriteFile(filepath.Join(m.Dir, AuthorityFile), certificates, 0o644)
+}
+
+func (m *Memory) Fork() (*node.ForkRecord, error) {
+	var record node.ForkRecord
+	if found, err := ReadRecord(m.Dir, forkFile, &record); !found || err != nil {
+		return nil, err
+	}
+	return &record, nil
+}
+
+func (m *Memory) KeepFork(record *node.ForkRecord) error {
+	path := filepath.Join(m.Dir, forkFile)
+	if record == nil {
+		if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+
+	raw, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(path, append(raw, '\n'), 0o600)
 }
