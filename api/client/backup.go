@@ -39,7 +39,7 @@ func (c *Client) downloadBackup(ctx context.Context, addr, path string, to io.Wr
 	if err != nil {
 		return err
 	}
-	answer, err := c.sendWithPresentRoots(r)
+	answer, err := c.sendWithPresentRoots(addr, r)
 	if err != nil {
 		return transportError(addr, err)
 	}

@@ -244,7 +244,7 @@ func (e *attemptError) Error() string { return e.err.Error() }
 func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout+k.extraWait)
 	defer cancel()
-	ctx, connected, endWait := c.watchConnection(ctx)
+	ctx, connected, endWait := c.watchConnection(ctx, addr)
 	defer endWait()
 	r, err := http.NewRequestWithContext(ctx, k.method, "https://"+addr+k.path, bytes.NewReader(k.body))
 	if err != nil {
@@ -286,7 +286,7 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 		r.Header["Access-Rules"] = []string{rules}
 	}
 	maps.Copy(r.Header, k.header)
-	answer, err := c.sendWithPresentRoots(r)
+	answer, err := c.sendWithPresentRoots(addr, r)
 	if err != nil {
 		failure := transportError(addr, err)
 		if connected.Load() && !failure.permanent {
@@ -310,9 +310,13 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 		*k.lastAnswer = RawAnswer{Status: answer.StatusCode, Header: answer.Header, Body: read}
 	}
 	if answer.StatusCode >= 200 && answer.StatusCode < 300 {
+		c.noteSuccess(addr, &k)
 		return read, nil
 	}
-	return nil, parseProblem(addr, answer, read)
+
+	problem := parseProblem(addr, answer, read)
+	c.noteProblem(addr, problem)
+	return nil, problem
 }
 
 // escapeSource percent-encodes what a header can't hold. It keeps spaces, which separate a source's names.

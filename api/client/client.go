@@ -3,7 +3,8 @@
 // A [Client] knows the nodes of one cluster, and uses one that answers. Each call has one Idempotency-Key. If a node
 // doesn't answer, the client repeats the call on other nodes until the context ends, but only if a repetition can't
 // have a second effect. While codes queue for a node's TPM, the client prefers a node that is less busy.
-// If the TPMs refuse a sign-in, it asks each node only once.
+// If the TPMs refuse a sign-in, it asks each node only once. If an address keeps answering that it is unavailable, the client
+// connects to it again, so that a load balancer can choose another node.
 //
 // A call returns an answer or an error. A *[Problem] is the decision of a node. [ErrUnavailable] means that nothing was
 // done. [ErrUnknownOutcome] means that it may have been done: call again with the same key (see [WithIdempotencyKey]),
@@ -89,16 +90,18 @@ func (c Config) Validate() error {
 
 // Client calls one cluster. It is safe for concurrent use.
 type Client struct {
-	http           atomic.Pointer[http.Client]
 	nodes          nodePool
 	timeout        time.Duration
 	attemptTimeout time.Duration
 	config         Config
 	replaceKey     atomic.Pointer[keyReplacer] // nil: a refused key stays
 
-	tlsMu sync.Mutex  // guards what follows
-	tls   *tls.Config // of new connections
-	roots rootFile
+	tlsMu  sync.Mutex  // guards what follows
+	tls    *tls.Config // of new connections
+	roots  rootFile
+	routes map[string]*route // by address
+
+	clock clusterClock
 }
 
 // New makes a client. It does not connect.
@@ -113,29 +116,18 @@ func New(c Config) (*Client, error) {
 	}
 	client.config.TLS, client.config.Nodes = config.Clone(), slices.Clone(c.Nodes)
 	client.tls, client.roots = config, findRootFile(config.RootCAs)
-	client.reconnect()
+	client.routes = make(map[string]*route, len(c.Nodes))
+	for _, address := range c.Nodes {
+		client.routes[address] = &route{}
+	}
 	client.nodes.init(c.Nodes)
 	return client, nil
-}
-
-// reconnect makes all later requests use new connections, with c.tls. The caller holds c.tlsMu.
-func (c *Client) reconnect() {
-	transport := newTransport(c.tls.Clone(), c.config.HTTP1, c.hangTimeout())
-	if former := c.http.Swap(&http.Client{Transport: transport, CheckRedirect: refuseRedirect}); former != nil {
-		former.CloseIdleConnections()
-	}
 }
 
 // hangTimeout is the part of an attempt after which a node that sends nothing counts as hanging.
 func (c *Client) hangTimeout() time.Duration {
 	return c.attemptTimeout / (patience.Try / patience.Connection)
 }
-
-// refuseRedirect keeps a request, which may carry a code, from going elsewhere. Nodes never redirect.
-func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-
-// Close closes the connections that are idle.
-func (c *Client) Close() { c.http.Load().CloseIdleConnections() }
 
 type keyContext struct{}
 

@@ -516,6 +516,12 @@ func (c *Client) GetCluster(ctx context.Context) (*wire.Cluster, error) {
 	return ask[wire.Cluster](ctx, c, "GET", "/v1/cluster", nil)
 }
 
+// GetNodeAddresses lists the nodes' addresses. As the node that answers knows them. Use it to notice that a configured
+// list of nodes is out of date.
+func (c *Client) GetNodeAddresses(ctx context.Context) (*wire.NodeAddresses, error) {
+	return ask[wire.NodeAddresses](ctx, c, "GET", "/v1/nodes", nil)
+}
+
 // AdmitNode proposes to admit a node. With the request that `strongroom join` has written. Only a node with exactly
 // these keys can join then.
 func (c *Client) AdmitNode(ctx context.Context, r wire.JoinRequest) (*wire.Proposal, error) {

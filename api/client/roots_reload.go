@@ -76,7 +76,7 @@ func (r *rootFile) reload() *x509.CertPool {
 }
 
 // sendWithPresentRoots sends a request over a connection that the present roots have verified, and names these to the node.
-func (c *Client) sendWithPresentRoots(r *http.Request) (*http.Response, error) {
+func (c *Client) sendWithPresentRoots(address string, r *http.Request) (*http.Response, error) {
 	c.tlsMu.Lock()
 	if pool := c.roots.reload(); pool != nil {
 		c.tls.RootCAs = pool
@@ -85,6 +85,7 @@ func (c *Client) sendWithPresentRoots(r *http.Request) (*http.Response, error) {
 	if c.roots.header != nil {
 		r.Header[wire.RootsHeader] = c.roots.header
 	}
+	web := c.openRoute(address)
 	c.tlsMu.Unlock()
-	return c.http.Load().Do(r)
+	return web.Do(r)
 }

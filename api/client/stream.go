@@ -150,14 +150,16 @@ func (s *stream) readFromNode(ctx context.Context, addr string, fn func(serverEv
 	if s.lastEventID != "" {
 		r.Header.Set("Last-Event-ID", s.lastEventID)
 	}
-	answer, err := s.client.sendWithPresentRoots(r)
+	answer, err := s.client.sendWithPresentRoots(addr, r)
 	if err != nil {
 		return false, transportError(addr, err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(answer.Body, maxEventData))
-		return false, parseProblem(addr, answer, body)
+		problem := parseProblem(addr, answer, body)
+		s.client.noteProblem(addr, problem)
+		return false, problem
 	}
 	alive := func() {
 		silence.Reset(streamIdleTimeout)

@@ -9,7 +9,8 @@ import (
 )
 
 // CanVerify is the health check of a verifier or a front-end. It is nil if a node can verify codes and accepts this client.
-// Readyz alone needs no key, so it succeeds for a client that is suspended too. CanVerify changes nothing.
+// Readyz alone needs no key, so it succeeds for a client that is suspended too. CanVerify changes nothing, and needs nothing of
+// a TPM once the client is connected. ErrOverloaded is no reason to take a front-end out of service: all others have it too.
 func (c *Client) CanVerify(ctx context.Context) error {
 	// Only a client that may verify is allowed to ask all three questions. An enroller reads no sign-in, and a help
 	// desk gets no receipt.

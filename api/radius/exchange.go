@@ -159,7 +159,8 @@ func (x exchange) hasDirectoryPasswordCheck() bool {
 func (x exchange) answerStatusServer(ctx context.Context) reply {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if err := x.cluster.CanVerify(ctx); err != nil {
+	// A busy TPM is no reason for a gateway to give up this server: its other one has the same nodes.
+	if err := x.cluster.CanVerify(ctx); err != nil && !errors.Is(err, client.ErrOverloaded) {
 		return x.dropForClusterError(err)
 	}
 	if x.directory != nil {

@@ -117,6 +117,27 @@ type Node struct {
 	ModuleKind string `json:"module_kind,omitzero" enum:"hardware,software"`
 	// With certificate, the node has shown one of its TPM's maker when it was admitted. Operators verify the maker, not the cluster.
 	ModuleProof string `json:"module_proof,omitzero" enum:"certificate,reported"`
+	// What the node that answers hears from this one. Absent if it hasn't answered the last ping, for the node that answers, and in
+	// the response of a node of an earlier release.
+	Contact *NodeContact `json:"contact,omitzero"`
+}
+
+// NodeContact is what one node hears from another, which answers its ping every second.
+type NodeContact struct {
+	// The time since the last answer.
+	AgeMS int64 `json:"age_ms"`
+	// Whether it has its module and its keys, can write its log, and trusts its clock.
+	Ready bool `json:"ready"`
+	// Its slow parts, and the webhooks that it can't reach.
+	Troubles []Trouble `json:"troubles,omitzero"`
+}
+
+// NodeAddresses says where clients reach the cluster. A client can compare it with the list in its configuration.
+type NodeAddresses struct {
+	// The API address of each node, as host:port.
+	Current []string `json:"current"`
+	// The API addresses of removed nodes that no node has now.
+	Removed []string `json:"removed,omitzero"`
 }
 
 // JoinRequest is what a node shows that wants to join.

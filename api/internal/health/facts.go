@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -18,6 +19,7 @@ type facts struct {
 	node.Outlook
 	now       time.Time
 	node      string
+	members   []cluster.MemberStatus
 	epoch     account.Epoch
 	clients   []clientFacts
 	refused   []refusedKey
@@ -54,12 +56,6 @@ type clientFacts struct {
 	inUse bool
 }
 
-type waitingNotices struct {
-	tenant string
-	to     machine.Destination
-	since  time.Time
-}
-
 // Troubles returns what is wrong, or soon will be. guessedTenants is the number of tenants with too many wrong codes.
 //
 // It reads this node's state, without asking the others: operators need the answer most when there is no quorum.
@@ -70,7 +66,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, minFreeBytes: engine.MinFreeBytes, refused: m.refused.list(),
 		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
 		upkeep: status.UpkeepFailures, overload: m.node.Queue.RecentOverload(),
-		hasTPM: status.Info.Kind == "tpm",
+		hasTPM: status.Info.Kind == "tpm", members: engine.Members,
 	}
 	if faults := m.machineFaults.Load(); faults != nil {
 		f.machineFaults = *faults
@@ -83,6 +79,9 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	}
 	if _, err := node.View(m.node, func(s machine.State) (*facts, error) { return f, f.readState(s) }); err != nil {
 		return nil, err
+	}
+	for i, w := range f.waiting {
+		f.waiting[i].delay = m.node.ExplainDelay(w.tenant, w.to)
 	}
 	f.lastBackup, f.otherHistory = status.LastBackup, m.node.CheckSameHistory()
 	f.rotation.leftovers = m.node.Leftovers()
@@ -130,7 +129,7 @@ func (f *facts) readState(s machine.State) error {
 		return err
 	}
 	return s.Pending(func(tenant string, to machine.Destination, first machine.Numbered) bool {
-		f.waiting = append(f.waiting, waitingNotices{tenant, to, node.Moment(first.Notice.Time)})
+		f.waiting = append(f.waiting, waitingNotices{tenant: tenant, to: to, since: node.Moment(first.Notice.Time)})
 		return false
 	})
 }

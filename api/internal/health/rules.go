@@ -35,6 +35,9 @@ var troubleRules = []struct {
 	{cause: "keeper-copy", find: findBrokenCopies},
 	{cause: "deletion-stalled", find: checkDeletionRuns},
 	{cause: "witness-fails", find: findFailingWitnesses},
+	{cause: "link-cut", find: findCutLinks},
+	{cause: "webhook-blocked", find: findBlockedWebhooks},
+	{cause: "disk-slow", find: checkDiskLatency},
 	{cause: "module-slow", find: checkModuleLatency},
 	{cause: "module-overloaded", find: checkModuleOverload},
 	{cause: "clock-off", find: checkClockOffset},
@@ -58,7 +61,6 @@ const (
 	diskWarning        = 30 * oneDay
 	diskAlarm          = 3 * oneDay // a weekend
 	refusalWarning     = 15 * time.Minute
-	noticeWarning      = 15 * time.Second
 	bytesPerEntry      = 450 // see performance.md
 	maxTroubles        = 200 // of one cause
 )
@@ -72,8 +74,17 @@ func Causes() (causes []string) {
 }
 
 // findTroubles applies all rules.
-func (f *facts) findTroubles() (all []wire.Trouble) {
+func (f *facts) findTroubles() []wire.Trouble {
+	return f.findTroublesOf(func(string) bool { return true })
+}
+
+// findTroublesOf applies the rules of some causes.
+func (f *facts) findTroublesOf(isWanted func(cause string) bool) (all []wire.Trouble) {
 	for _, r := range troubleRules {
+		if !isWanted(r.cause) {
+			continue
+		}
+
 		found := r.find(f)
 		slices.SortStableFunc(found, func(a, b wire.Trouble) int { return boolToInt(b.StopsSignIns) - boolToInt(a.StopsSignIns) })
 		for _, t := range found[:min(len(found), maxTroubles)] {
@@ -213,23 +224,6 @@ func (c *clientFacts) isSuspendedUnder(name string) bool {
 	return c.state == machine.ClientSuspended && path.Base(c.Identity) == name
 }
 
-func findUndeliveredTo(to machine.Destination) func(*facts) []wire.Trouble {
-	return func(f *facts) (all []wire.Trouble) {
-		codes, what := to == machine.ToGateway, "notices to the front-end"
-		if codes {
-			what = "SMS or voice codes"
-		}
-		for _, w := range f.waiting {
-			all = append(all, warnIf(w.to == to && f.now.Sub(w.since) > noticeWarning, wire.Trouble{
-				Subject: w.tenant, StopsSignIns: codes, Severity: severityName(codes),
-				Text: fmt.Sprintf("tenant %s: its webhook has accepted no %s since %s", w.tenant, what, formatTime(w.since)),
-				Fix:  "Repair the receiver. The Tenants page of `strongroom console` names it and the failure.",
-			})...)
-		}
-		return all
-	}
-}
-
 func checkCertificateEnd(f *facts) []wire.Trouble {
 	due, verb := f.CertificateEnds, "expires"
 	if !f.now.Before(due) {
@@ -305,28 +299,6 @@ func findFailingWitnesses(f *facts) (all []wire.Trouble) {
 		all = append(all, warnIf(w.Next || f.now.Sub(w.Since) > time.Hour, t)...)
 	}
 	return all
-}
-
-// A health check that takes longer than this is reported. A healthy TPM behind /dev/tpmrm0 can need half a second.
-const slowHSMCheck, slowTPMCheck = 250 * time.Millisecond, 1500 * time.Millisecond
-
-func checkModuleLatency(f *facts) []wire.Trouble {
-	fix := "Check the HSM's load, and the network to it."
-	if f.rotation.isSpreading {
-		fix = "A rotation is under way, and generating its transport key can keep an HSM busy. " +
-			"Finish it with `strongroom ceremony`. If this persists, check the HSM's load and network."
-	}
-
-	limit := slowHSMCheck
-	if f.hasTPM {
-		limit, fix = slowTPMCheck, "Stop other programs that use the TPM, or update its firmware."
-	}
-
-	return f.warnOfNodeIf(f.moduleCheck > limit, wire.Trouble{
-		Text: fmt.Sprintf("the TPM or HSM took %v for a health check, so sign-ins are slow",
-			f.moduleCheck.Round(time.Millisecond)),
-		Fix: fix,
-	})
 }
 
 func checkClockOffset(f *facts) []wire.Trouble {

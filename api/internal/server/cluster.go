@@ -19,6 +19,9 @@ If not, the response is the problem unavailable. Clients that the cluster knows 
 		(*API).readyz).withoutQuota(),
 	newOperation("GET /v1/cluster", operator|auditor|member, "get-cluster", "Read the state of the cluster", `
 As the node that answers sees it.`, (*API).getCluster),
+	newOperation("GET /v1/nodes", verifier|enroller|helpdesk|operator|auditor|officer, "get-node-addresses",
+		"List the nodes' addresses", `
+As the node that answers knows them. Use it to notice that a configured list of nodes is out of date.`, (*API).getNodeAddresses),
 	newOperation("POST /v1/nodes", operator, "admit-node", "Propose to admit a node", `
 With the request that `+"`strongroom join`"+` has written. Only a node with exactly these keys can join then.`,
 		(*API).admitNode).withStatusCreated(),
@@ -116,12 +119,13 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 	}
 
 	w.ApprovalKey = a.approvalKey
+	contacts := a.health.DescribeContacts(&s)
 	known := WireRoster(&roster)
 	w.Operators, w.Approvals, w.Roster = known.Operators, known.Approvals, roster.Number
 	for i, m := range s.Members {
 		w.Nodes[i] = wire.Node{
 			ID: m.ID, APIAddress: m.APIAddr, ClusterAddress: m.ClusterAddr, Voter: m.Voter, Leader: m.Leader, LogKey: m.LogKey,
-			IdentityKey: m.IdentityKey, Module: m.Module, ModuleSerial: m.Serial,
+			IdentityKey: m.IdentityKey, Module: m.Module, ModuleSerial: m.Serial, Contact: contacts[m.ID],
 		}
 		labels := m.ShownLabels()
 		w.Nodes[i].ModuleKind, w.Nodes[i].ModuleProof = string(labels.Kind), string(labels.Proof)
@@ -131,6 +135,27 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 		}
 	}
 	return w, nil
+}
+
+func (a *API) getNodeAddresses(context.Context, *call, *none) (*wire.NodeAddresses, error) {
+	members, err := node.View(a.node, machine.State.Members)
+	if err != nil {
+		return nil, err
+	}
+
+	addresses := &wire.NodeAddresses{Current: []string{}}
+	for _, m := range members {
+		if m.Retired {
+			addresses.Removed = append(addresses.Removed, m.APIAddr)
+		} else {
+			addresses.Current = append(addresses.Current, m.APIAddr)
+		}
+	}
+
+	isCurrent := func(address string) bool { return slices.Contains(addresses.Current, address) }
+	slices.Sort(addresses.Removed)
+	addresses.Removed = slices.DeleteFunc(slices.Compact(addresses.Removed), isCurrent)
+	return addresses, nil
 }
 
 func (a *API) admitNode(ctx context.Context, c *call, r *wire.JoinRequest) (*wire.Proposal, error) {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -66,15 +67,28 @@ func (f *noticeFeed) writeNextEvents(_ context.Context, b *bytes.Buffer) (more b
 	return len(notices) > 0, nil
 }
 
+// waitForEvents fails on a node that is cut off, so that the client continues on another one.
 func (f *noticeFeed) waitForEvents(ctx context.Context) error {
-	select {
-	case <-f.wakeUp:
-		f.node.Settle(ctx)
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	for tick := time.Tick(streamCheckInterval); ; {
+		select {
+		case <-f.wakeUp:
+			f.node.Settle(ctx)
+			return nil
+		case <-tick:
+			if f.node.Members.HearsLeader() {
+				continue
+			}
+			if err := f.node.Sync(ctx); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
+
+// streamCheckInterval is how often an idle stream of notices checks that its node still has a leader.
+const streamCheckInterval = 2 * time.Second
 
 // noticeType is the type of a notice, with the kind of its credential or the mode of protection that it is about.
 type noticeType struct{ name, kind, mode string }
