@@ -36,7 +36,7 @@ groups:
         for: 2m
         annotations:
           summary: A webhook accepts no SMS or voice codes. Users who have only a phone can't sign in.
-          runbook: The Tenants page of `strongroom console` names the webhook and the failure.
+          runbook: Run `strongroom cluster status`, which names the step that fails.
       # Anybody can send requests with an unknown key, so they don't count here.
       - alert: StrongroomRequestsFail
         expr: sum by (job) (rate(strongroom_api_requests_total{route=~"POST .*/verifications", outcome=~"unavailable|unknown|overloaded|internal"}[5m]))
@@ -89,6 +89,27 @@ groups:
         annotations:
           summary: The node verifies no codes. The label `check` names what has failed.
           runbook: Look the check up under "A node is not ready" in troubleshooting.md.
+      - alert: StrongroomLinkCut
+        expr: max by (job, instance) (strongroom_troubles{cause="link-cut"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The node can't reach another one that is up. The next failure can stop the cluster.
+          runbook: Run `strongroom cluster status`, which names both nodes. Check the firewall, the routes and DNS between them.
+      - alert: StrongroomWebhookBlocked
+        expr: max by (job, instance) (strongroom_troubles{cause="webhook-blocked"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The node can't deliver to a webhook that other nodes reach.
+          runbook: Run `strongroom cluster status`, which names the webhook and the error. See "A part is slow" in troubleshooting.md.
+      # A node that writes only now and then reports its disk only now and then.
+      - alert: StrongroomDiskSlow
+        expr: max by (job, instance) (avg_over_time(strongroom_troubles{cause="disk-slow"}[5m])) > 0.4
+        labels: {severity: warning}
+        annotations:
+          summary: The node's disk is slow. If all disks are, so are sign-ins.
+          runbook: Run `strongroom cluster status`, which has the measured time. See "A part is slow" in troubleshooting.md.
       - alert: StrongroomModuleSlow
         expr: max by (job, instance) (strongroom_troubles{cause="module-slow"}) > 0
         for: 5m
@@ -202,7 +223,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A background task of a node keeps failing, such as storing a new wrapping key.
+          summary: A background task of a node keeps failing or hangs, such as storing a new wrapping key.
           runbook: Run `strongroom cluster status`, which names the task and the error.
       - alert: StrongroomLogUnsigned
         expr: strongroom_log_signed_entries < strongroom_log_entries and changes(strongroom_log_signed_entries[1m]) == 0
@@ -364,7 +385,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A webhook does not answer. Users get no notices, or no codes by phone.
-          runbook: The Tenants page of `strongroom console` names the webhook and the failure.
+          runbook: Run `strongroom cluster status`, which names the step that fails.
       - alert: StrongroomConnectorCertificateEnds
         expr: strongroom_connector_certificate_left_seconds < 14 * 86400
         for: 15m
@@ -379,6 +400,27 @@ groups:
         annotations:
           summary: A connector does not work. The label `check` names what has failed.
           runbook: Read `journalctl -u 'strongroom-connect@*'` on its machine. See "Connectors" in monitoring.md.
+      - alert: StrongroomConnectorTaskFails
+        expr: strongroom_connector_task_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A connector hangs or fails at {{ $labels.task }}. Sign-ins don't wait for that."
+          runbook: Read `journalctl -u 'strongroom-connect@*'` on its machine. If that hangs or has no new lines, restart systemd-journald.
+      - alert: StrongroomConnectorClockOff
+        expr: abs(strongroom_connector_clock_offset_seconds) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A connector's clock differs from the nodes' by more than ten seconds. Applications may reject its sign-ins.
+          runbook: Repair NTP on its machine.
+      - alert: StrongroomConnectorNodesStale
+        expr: strongroom_connector_stale_nodes > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A connector lists addresses that no longer lead to a node. It stops working when the others fail.
+          runbook: Run the connector's `check`, which names the current addresses. See "Update the clients" in nodes.md.
       - alert: StrongroomApplicationClosed
         expr: strongroom_connector_application_closed > 0
         for: 1m

@@ -10,7 +10,7 @@ import (
 
 var (
 	// causesWithoutAlert show only in the status and the console.
-	causesWithoutAlert = []string{"setup", "software-module"}
+	causesWithoutAlert = []string{"setup", "software-module", "node-unreachable", "no-failover"}
 	// alertsWithoutCause have no cause of the same name. DiskFull and CertificateExpired are for the critical stages of
 	// disk-low and certificate-ends.
 	alertsWithoutCause = []string{
@@ -18,12 +18,13 @@ var (
 		"DiskFull", "ConnectorNotReady", "ConnectorDown", "SMSLimitReached", "PushesFail", "DirectoryServerDown",
 		"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "SyncFails", "MassDeparture", "PersonHasTwoAccounts",
 		"AccountsUnlinked", "InvitationsWait", "GroupOutdated", "ApplicationClosed", "ConnectorCertificateEnds",
-		"CertificateExpired", "LogoutsFail",
+		"CertificateExpired", "LogoutsFail", "ConnectorTaskFails", "ConnectorClockOff", "ConnectorNodesStale",
 	}
 )
 
 func readStatusRules(t *testing.T) string {
-	return read(t, "appliance/internal/cli/cluster_troubles.go") + read(t, "appliance/internal/cli/cluster_epochs.go")
+	return read(t, "appliance/internal/cli/cluster_troubles.go") + read(t, "appliance/internal/cli/cluster_epochs.go") +
+		read(t, "appliance/internal/cli/cluster_reach.go")
 }
 
 // listCriticalCauses returns the causes whose rule can give the severity "critical".

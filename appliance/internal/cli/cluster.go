@@ -56,6 +56,7 @@ func (o *connection) showClusterStatus(ctx context.Context, isStrict bool) error
 		return err
 	}
 	o.followRoots(ctx, in.cluster, s.roots)
+	o.warnOfStaleNodes(ctx, in.cluster, in.nodes)
 
 	printed := *s
 	if o.Format != "json" {
@@ -96,7 +97,7 @@ type clusterStatus struct {
 
 	loneOfficers, officersWithoutAccount []string // see wire.Cluster
 	roots                                []wire.SignedRoot
-	outsiders                            []nodeStatus // see queryOutsiders
+	outsiders                            []nodeStatus // see queryOtherAddresses
 }
 
 // nodeStatus is a node. All after Ready is its own answer, but for the labels of its module.
@@ -125,8 +126,11 @@ type nodeStatus struct {
 	epoch             int      // 0: it has no quorum, or didn't answer
 	logKeys           []string // of the members that it knows
 	logRoot           []byte
-	unreachableReason string            // why it didn't answer
-	unreachableFix    string            // what to do, if the cause is known
+	unreachableReason string // why it didn't answer
+	unreachableFix    string // what to do, if the cause is known
+	askedAt           time.Time
+	answeredAt        string            // the address at which it has answered
+	contact           *wire.NodeContact // if it didn't answer, and the other nodes have heard it since
 	answeredAs        string            // the id that the machine at its address gave
 	failedChecks      []wire.FieldError // to be ready
 	ownView           wire.Cluster      // its answer
@@ -141,13 +145,15 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 	if err != nil {
 		return nil, explainNoNodeAnswers(err)
 	}
+
 	s := in.queryAllNodes(ctx, seen)
 	current := func(n nodeStatus) bool { return n.hasQuorum && n.ownView.ID != "" }
 	first := slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.ID == seen.Node && current(n) })
 	if i := slices.IndexFunc(s.Nodes, current); i >= 0 && !first {
 		s = in.queryAllNodes(ctx, &s.Nodes[i].ownView)
 	}
-	s.outsiders = in.queryOutsiders(ctx, s.Nodes)
+
+	in.askAboutUnreachable(ctx, s)
 	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
 	return s, nil
 }
@@ -164,7 +170,7 @@ func explainNoNodeAnswers(err error) error {
 	return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  %s", err, advice))
 }
 
-// queryAllNodes asks each node of a description of the cluster.
+// queryAllNodes asks each node of a description of the cluster, and the other configured addresses.
 func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clusterStatus {
 	s := &clusterStatus{ID: seen.ID, Leader: seen.Leader, Term: seen.Term, Nodes: make([]nodeStatus, len(seen.Nodes))}
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
@@ -185,7 +191,10 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 		}
 		asking.Go(func() { s.Nodes[i].queryNode(ctx, in) })
 	}
+	s.outsiders = in.queryOtherAddresses(ctx, seen)
 	asking.Wait()
+
+	s.adoptOutsiders()
 	s.Quorum = slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.hasQuorum })
 	s.explainWrongAddresses(seen)
 	return s
@@ -193,12 +202,13 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 
 // queryNode fills in the answers of a node.
 func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
+	n.askedAt = time.Now()
 	lacks, err := in.fetchFailedChecks(ctx, n.APIAddress)
 	if err != nil {
 		n.unreachableReason, n.answeredAs = err.Error(), findClaimedNodeID(err)
 		return
 	}
-	n.Ready, n.failedChecks = len(lacks) == 0, lacks
+	n.Ready, n.failedChecks, n.answeredAt = len(lacks) == 0, lacks, n.APIAddress
 	n.hasQuorum = !slices.ContainsFunc(lacks, func(l wire.FieldError) bool { return l.Field == "quorum" })
 	if own := new(wire.Cluster); in.getJSON(ctx, n.APIAddress, "/v1/cluster", own) == nil {
 		n.Applied, n.LogMissing, n.ClockOffsetMS, n.Version, n.KnownLevel = own.Applied, own.LogMissing, own.ClockOffsetMS,
@@ -211,7 +221,7 @@ func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
 			}
 		}
 		for _, x := range own.Nodes {
-			if x.ID == n.ID {
+			if x.ID == own.Node {
 				n.ModuleStatus, n.ModuleApart = x.ModuleStatus, x.ModuleApart
 			}
 		}

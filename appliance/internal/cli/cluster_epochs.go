@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"strongroom.internal/api/wire"
 )
@@ -21,26 +19,6 @@ func findEpoch(log *wire.Log) int {
 		}
 	}
 	return epoch
-}
-
-// queryOutsiders asks the configured addresses that no member has. Nodes of another epoch may answer there.
-func (in *inspector) queryOutsiders(ctx context.Context, members []nodeStatus) (outsiders []nodeStatus) {
-	for _, address := range in.nodes {
-		if !slices.ContainsFunc(members, func(n nodeStatus) bool { return n.APIAddress == address }) {
-			outsiders = append(outsiders, nodeStatus{APIAddress: address})
-		}
-	}
-
-	var asking sync.WaitGroup
-	for i := range outsiders {
-		asking.Go(func() {
-			if log := new(wire.Log); in.getJSON(ctx, outsiders[i].APIAddress, "/v1/log", log) == nil {
-				outsiders[i].epoch, outsiders[i].logKeys = findEpoch(log), log.Next.Keys
-			}
-		})
-	}
-	asking.Wait()
-	return outsiders
 }
 
 // isOfSameRestore reports whether two nodes are in one epoch. A safe that has missed a restore gives the next one the same

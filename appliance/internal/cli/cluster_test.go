@@ -40,7 +40,7 @@ func TestStatusListsTroublesWorstFirst(t *testing.T) {
 		want   string // causes; critical ones with !
 	}{
 		"all is well":      {func(*clusterStatus) {}, ""},
-		"a node is down":   {func(s *clusterStatus) { s.Nodes[1] = nodeStatus{ID: "n1", unreachableReason: "refused"} }, "node-down"},
+		"a node is down":   {func(s *clusterStatus) { s.Nodes[1] = nodeStatus{ID: "n1", unreachableReason: "refused"} }, "node-down no-failover"},
 		"no quorum":        {func(s *clusterStatus) { s.Quorum = false }, "no-quorum!"},
 		"clocks in doubt":  {each(doubt), "no-node-ready! node-not-ready! node-not-ready! node-not-ready!"},
 		"all were stepped": {each(func(n *nodeStatus) { doubt(n); n.ownView.Troubles = []wire.Trouble{{Cause: "clock-off", Node: n.ID}} }), "no-node-ready! node-not-ready! node-not-ready! node-not-ready!"},

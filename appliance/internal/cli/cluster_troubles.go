@@ -15,7 +15,7 @@ import (
 // names it as an exception. tests/docs checks that.
 func (s *clusterStatus) listTroubles(now time.Time) []wire.Trouble {
 	all := slices.Concat(s.outageTroubles(), s.logMismatchTroubles(), s.troublesReportedByNodes(), s.backupTroubles(now), s.setupTroubles())
-	all = append(s.epochTroubles(), all...)
+	all = slices.Concat(s.epochTroubles(), all, s.failoverTroubles(all))
 	for i := range all {
 		all[i].Severity = cmp.Or(all[i].Severity, wire.SeverityWarning)
 	}
@@ -26,8 +26,6 @@ func (s *clusterStatus) listTroubles(now time.Time) []wire.Trouble {
 func (s *clusterStatus) hasNode(fits func(nodeStatus) bool) bool {
 	return slices.ContainsFunc(s.Nodes, fits)
 }
-
-func isReady(n nodeStatus) bool { return n.Ready }
 
 // attributeTrouble marks a trouble as one of this node.
 func (n *nodeStatus) attributeTrouble(t wire.Trouble) wire.Trouble {
@@ -40,10 +38,10 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 	switch {
 	case !s.Quorum:
 		all = append(all, wire.Trouble{
-			Cause: "no-quorum", Severity: wire.SeverityCritical, StopsSignIns: true, Text: "the cluster has no quorum, so nobody can sign in",
+			Cause: "no-quorum", Severity: wire.SeverityCritical, StopsSignIns: true, Text: s.describeLostQuorum(),
 			Fix: `Start the nodes that are down. If their disks are lost, see "Most nodes are lost" in disaster-recovery.md.`,
 		})
-	case !s.hasNode(isReady):
+	case !s.hasNode(nodeStatus.isReady):
 		all = append(all, wire.Trouble{
 			Cause: "no-node-ready", Severity: wire.SeverityCritical, StopsSignIns: true, Text: "no node is ready, so nobody can sign in",
 			Fix: "The next lines say what is wrong on each node.",
@@ -52,13 +50,25 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 	severity := map[bool]string{true: wire.SeverityCritical}[len(all) > 0]
 	for _, n := range s.Nodes {
 		switch {
+		case n.contact != nil && n.contact.Ready:
+			fix := "Check the network between this machine and the node. If that works, read the node's log."
+			if len(n.contact.Troubles) > 0 {
+				fix = "Its other problem may be the cause."
+			}
+			all = append(all, n.attributeTrouble(wire.Trouble{
+				Cause: "node-unreachable", Fix: fix,
+				Text: "it is up, and the other nodes hear it, but this machine gets no answer: " + n.unreachableReason,
+			}))
 		case n.unreachableReason != "":
 			fix := "Read `journalctl -u strongroom -u strongroom-module` on the node, or the console of an image."
 			if strings.Contains(n.unreachableReason, "can't use its module") { // a node can't say more without its identity key
 				fix += ` If it says "cleared or replaced", see "Replace a node" in nodes.md.`
 			}
-			fix = cmp.Or(n.unreachableFix, fix)
-			all = append(all, n.attributeTrouble(wire.Trouble{Cause: "node-down", Severity: severity, Text: n.unreachableReason, Fix: fix}))
+			t := wire.Trouble{Cause: "node-down", Severity: severity, Text: n.unreachableReason, Fix: cmp.Or(n.unreachableFix, fix)}
+			if n.contact != nil {
+				t.Text = "it runs, but tells the other nodes that it isn't ready, and this machine gets no answer: " + t.Text
+			}
+			all = append(all, n.attributeTrouble(t))
 		case len(n.failedChecks) > 0:
 			all = append(all, n.attributeTrouble(wire.Trouble{
 				Cause: "node-not-ready", Severity: severity, Text: formatFailedChecks(n.failedChecks), Fix: lookUp,
@@ -68,11 +78,36 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 	return all
 }
 
-// troublesReportedByNodes merges the nodes' own lists, without duplicates. A node that isn't ready may have old data or a wrong
-// clock. So while others are ready, it is believed only about itself.
-func (s *clusterStatus) troublesReportedByNodes() (all []wire.Trouble) {
-	seen, anyReady := map[[3]string]bool{}, s.hasNode(isReady)
+// describeLostQuorum admits that nodes which nobody here reaches may still have a quorum among themselves.
+func (s *clusterStatus) describeLostQuorum() string {
+	var voters int
+	var silent []string
 	for _, n := range s.Nodes {
+		if n.Role == "learner" {
+			continue
+		}
+		voters++
+		if n.isDown() && n.unreachableFix == "" {
+			silent = append(silent, n.ID)
+		}
+	}
+
+	const text = "the cluster has no quorum, so nobody can sign in"
+	if 2*len(silent) <= voters {
+		return text
+	}
+	return text + ", unless " + strings.Join(silent, " and ") + " still run behind a broken network"
+}
+
+// troublesReportedByNodes merges the nodes' own lists, without duplicates. A node that isn't ready may have old data or a wrong
+// clock. So while others are ready, it is believed only about itself. The leader's word about the whole cluster
+// replaces that of others, because it alone knows why notices wait.
+func (s *clusterStatus) troublesReportedByNodes() (all []wire.Trouble) {
+	places, anyReady := map[[3]string]int{}, s.hasNode(func(n nodeStatus) bool { return n.Ready })
+	for _, n := range s.Nodes {
+		if n.contact != nil {
+			all = append(all, n.contact.Troubles...)
+		}
 		for _, t := range n.ownView.Troubles {
 			if t.Cause == "clock-off" && slices.ContainsFunc(n.failedChecks, func(l wire.FieldError) bool { return l.Field == "clock" }) {
 				continue // the check says more. After a step of all clocks, none is off the others'
@@ -81,8 +116,12 @@ func (s *clusterStatus) troublesReportedByNodes() (all []wire.Trouble) {
 			if t.Cause == "machine-fault" { // a machine can have several
 				id[2] = t.Text
 			}
-			if !seen[id] && (n.Ready || !anyReady || t.Node == n.ID) {
-				seen[id], all = true, append(all, t)
+			isBelieved := n.Ready || !anyReady || t.Node == n.ID
+			switch i, isListed := places[id]; {
+			case isBelieved && !isListed:
+				places[id], all = len(all), append(all, t)
+			case isBelieved && n.Role == "leader" && t.Node == "":
+				all[i] = t
 			}
 		}
 	}

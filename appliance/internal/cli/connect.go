@@ -56,6 +56,7 @@ func newConnectorCommand(t *term.Terminal, k connect.Connector) *cobra.Command {
 			"package\nruns it as the service strongroom-connect@" + k.Name + ".",
 		Example: fmt.Sprintf("%s\n  strongroom connect %s --config %[2]s.toml", start, k.Name),
 		RunE: func(c *cobra.Command, _ []string) error {
+			t.QueueMessages()
 			connect.SetMemoryLimit()
 			return k.Run(c.Context(), path, hardenAndCreateLogger(t, k))
 		},

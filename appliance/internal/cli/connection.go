@@ -37,6 +37,7 @@ type connection struct {
 	tenantHeader           string      // the header Tenant
 	operator               ssh.Signer  // nil for other clients
 	session                *tls.Config // of an operator; made once, because a security key needs a touch for it
+	resolvedNodes          []string    // from the flags or the configuration
 	expectedLines          []string    // lines of the proposal that a command asks for: see checkProposalMatchesRequest
 }
 
@@ -93,7 +94,7 @@ func (o *connection) resolveClientConfig() (client.Config, error) {
 	if err != nil {
 		return client.Config{}, term.WithExit(term.ExitUsage, fmt.Errorf("--nodes: %w", err))
 	}
-	o.credentials = credentials
+	o.credentials, o.resolvedNodes = credentials, nodes
 	config, err := o.loadClientTLS()
 	attempt := max(o.timeout, defaultTimeout) / attemptsPerTimeout
 	return client.Config{Nodes: nodes, TLS: config, Timeout: o.timeout, AttemptTimeout: attempt}, err
@@ -206,6 +207,7 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 		if err != nil {
 			return err
 		}
+		o.warnOfStaleNodes(c.Context(), cluster, o.resolvedNodes)
 		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && signsProposal(c) {
 			if err := checkProposalMatchesRequest(c, args, p, o.expectedLines); err != nil {
 				return err
@@ -222,6 +224,9 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 		}
 		if p, is := answer.(*wire.Proposal); is && p.State == "done" && strings.Contains(p.Text, "\nact: admit-node\n") {
 			o.Say("now run `strongroom ceremony` where the safe is")
+		}
+		if p, is := answer.(*wire.Proposal); is && signsProposal(c) && strings.Contains(p.Text, "\nact: remove-node\n") {
+			o.sayWhatRemovalNeeds(p.State)
 		}
 		switch answer := answer.(type) {
 		case nil:

@@ -25,6 +25,9 @@ type inspector struct {
 // nodeQueryTimeout bounds the question to one node, so that a dead one doesn't hold up the table.
 const nodeQueryTimeout = 3 * time.Second
 
+// nodeConnectTimeout ends sooner, so that the error says whether DNS or the node is silent.
+const nodeConnectTimeout = nodeQueryTimeout - 200*time.Millisecond
+
 func (o *connection) newInspector() (*inspector, error) {
 	cluster, config, err := o.connect()
 	if err != nil {
@@ -32,7 +35,8 @@ func (o *connection) newInspector() (*inspector, error) {
 	}
 	return &inspector{cluster, config.Nodes, &http.Transport{
 		TLSClientConfig: config.TLS.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: nodeQueryTimeout,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: nodeQueryTimeout, PingTimeout: nodeQueryTimeout},
+		DialContext: client.Dialer{Timeout: nodeConnectTimeout}.DialContext,
+		HTTP2:       &http.HTTP2Config{SendPingTimeout: nodeQueryTimeout, PingTimeout: nodeQueryTimeout},
 	}}, nil
 }
 

@@ -107,6 +107,7 @@ configuration. The package runs it as the service strongroom-module.
 You need either only to give the module its own system user. Otherwise strongroom serve starts the process.`,
 		Example: "  strongroom module run --config n1.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
+			t.QueueMessages()
 			return service.Run(c.Context(), t.Err)
 		},
 	}

@@ -48,6 +48,15 @@ token is initialised.`,
 	}
 }
 
+// sayWhatRemovalNeeds lists the copies of the cluster's addresses, by the state of a proposal to remove a node.
+func (o *connection) sayWhatRemovalNeeds(state string) {
+	when, isNeeded := map[string]string{"open": "once the node is removed,", "done": "now"}[state]
+	if isNeeded {
+		o.Say("%s take its address out of each operator's client.toml, company.toml and the connectors' settings, PAM, your "+
+			`own front-ends, load balancers and Prometheus. See "Update the clients" in nodes.md`, when)
+	}
+}
+
 func newNodeAdmitCommand(o *connection) *cobra.Command {
 	var safeKey string
 	c := &cobra.Command{
@@ -176,7 +185,7 @@ func (o *connection) checkMajorityAfterRemoval(ctx context.Context, removed stri
 		if n.ID == removed || n.Role == "learner" {
 			continue
 		}
-		if left++; n.Version == "" {
+		if left++; n.Version == "" && n.contact == nil {
 			down = append(down, n.ID)
 		}
 	}

@@ -37,6 +37,7 @@ func readClock(ctx context.Context) time.Time {
 // Run runs the command that args name, and returns the exit code.
 func (p Program) Run(ctx context.Context, args []string) int {
 	t := &term.Terminal{In: p.Stdin, Out: p.Stdout, Err: p.Stderr, Interrupted: ctx.Done()}
+	defer t.Flush()
 	if err := exit.CheckStart(args); err != nil {
 		t.Say("%v", err)
 		return exit.Code(err)

@@ -42,6 +42,7 @@ again locks the token. Exit code 70: the node must not continue, because its dis
 back. The log says which.`,
 		Example: "  strongroom serve --config n1.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
+			t.QueueMessages()
 			t.Warn(config.Warnings(path)...)
 			cfg, err := config.Load(path)
 			if err == nil {

@@ -196,6 +196,9 @@ func (s *service) listUnchecked(ctx context.Context) []string {
 		return append([]string{theCluster}, s.uncheckedPeers...)
 	}
 	s.warnOfAdmissionEnd(ctx, client.Folder(s.config.Credentials))
+	for _, warning := range s.compareWithCluster(context.WithoutCancel(ctx)) {
+		s.log.Warn(warning.Error())
+	}
 	return s.uncheckedPeers
 }
 

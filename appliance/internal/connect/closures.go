@@ -3,7 +3,6 @@ package connect
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -41,16 +40,7 @@ func (s *service) startWatchingClosures(ctx context.Context) {
 	}, []string{"application"})}
 	s.collectors = append(s.collectors, w.gauge)
 
-	go func() {
-		for {
-			w.updateGauge(ctx)
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(directoryProbeInterval):
-			}
-		}
-	}()
+	go s.repeatTask(ctx, "reading the access rules", stallLimit, w.updateGauge)
 }
 
 func (w *closureWatch) updateGauge(ctx context.Context) {

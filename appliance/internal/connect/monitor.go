@@ -26,6 +26,7 @@ type monitor struct {
 	labels   prometheus.Labels
 	requests *prometheus.CounterVec
 	refusals *refusalCounter
+	tasks    taskWatch
 	// These two are complete before the connector serves.
 	probes     []healthProbe
 	collectors []prometheus.Collector
@@ -122,6 +123,9 @@ func (m *monitor) runHealthChecks(ctx context.Context) []httpserver.HealthCheck 
 	for i, p := range m.probes {
 		all.Go(func() {
 			err := p.run(ctx)
+			if errors.Is(err, client.ErrOverloaded) { // every other connector has the same busy TPMs
+				err = nil
+			}
 			if problem, is := errors.AsType[*client.Problem](err); is && p.name == checkCluster && problem.Status == http.StatusForbidden {
 				checks[0].Err, err = err, nil
 			}
@@ -179,13 +183,9 @@ func (m *monitor) newMetricsHandler(credentials client.Folder) http.Handler {
 	age := prometheus.NewDesc("strongroom_connector_key_age_seconds", "Time since the key was renewed; +Inf if it is gone.", nil, m.labels)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m.collectors...)
-	registry.MustRegister(m.requests, m.refusals.counter, collectorFunc(func(ch chan<- prometheus.Metric) {
+	registry.MustRegister(m.requests, m.refusals.counter, m.newTaskCollector(), collectorFunc(func(ch chan<- prometheus.Metric) {
 		for _, c := range m.runHealthChecks(context.Background()) {
-			passes := 0.0
-			if c.Err == nil {
-				passes = 1
-			}
-			ch <- prometheus.MustNewConstMetric(ready, prometheus.GaugeValue, passes, c.Name)
+			ch <- prometheus.MustNewConstMetric(ready, prometheus.GaugeValue, oneIf(c.Err == nil), c.Name)
 		}
 		if credentials == "" {
 			return

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -70,16 +69,7 @@ func (s *service) startWatchingGroups(ctx context.Context) {
 	}
 	s.collectors = append(s.collectors, w.missingByName)
 
-	go func() {
-		for {
-			w.updateGauges(ctx)
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(directoryProbeInterval):
-			}
-		}
-	}()
+	go s.repeatTask(ctx, "checking groups", longStallLimit, w.updateGauges)
 }
 
 func (w *groupWatch) updateGauges(ctx context.Context) {

@@ -101,6 +101,7 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	s.addPortalChecks(c, settings.OIDC)
 	if c.Mail != nil {
 		s.uncheckedPeers = append(s.uncheckedPeers, "the mail server")
+		s.watchMail(c.Mail)
 	}
 	if c.Push != nil {
 		s.addAdvisoryProbe(c.Push.Probe)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -57,8 +58,29 @@ func (k Connector) Check(path string, log hclog.Logger) error {
 	return nil
 }
 
-// Run serves until ctx ends.
+// stopTimeout is how long a connector may take to end. That is more than its listeners give the requests under way.
+const stopTimeout = 20 * time.Second
+
+// Run serves until ctx ends. It then waits for nothing that hangs.
 func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error {
+	ended := make(chan error, 1)
+	go func() { ended <- k.openAndServe(ctx, path, log) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(stopTimeout):
+		log.Warn("ending without waiting for a background task that hangs")
+		return nil
+	}
+}
+
+func (k Connector) openAndServe(ctx context.Context, path string, log hclog.Logger) error {
 	s := &service{monitor: newMonitor(k.Name, log)}
 	defer s.close()
 	serve, err := k.warnAndOpen(s, path)
@@ -75,6 +97,9 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	}
 	if len(s.access.applications) > 0 {
 		s.startWatchingClosures(ctx)
+	}
+	if !k.Keyless {
+		s.startWatchingCluster(ctx)
 	}
 	folder := client.Folder(s.config.Credentials)
 	if s.config.MetricsListen != "" {

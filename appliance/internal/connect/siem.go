@@ -58,7 +58,12 @@ func openSIEM(s *service, path string) (func(context.Context) error, error) {
 	last.Store(new(error))
 	s.uncheckedPeers = append(s.uncheckedPeers, "the SIEM")
 	s.addHealthCheck("siem", func(context.Context) error { return *last.Load() })
-	f := siem.Forwarder{Cluster: s.cluster, Sink: sink, PositionFile: filepath.Join(cfg.Credentials, "siem-position.json"), Log: s.log}
+	watchedSink := func(ctx context.Context, events []siem.Event) error {
+		end := s.tasks.begin("forwarding events", stallLimit)
+		defer end(nil) // the health check reports a failure
+		return sink(ctx, events)
+	}
+	f := siem.Forwarder{Cluster: s.cluster, Sink: watchedSink, PositionFile: filepath.Join(cfg.Credentials, "siem-position.json"), Log: s.log}
 	f.Report = func(sent int, err error) {
 		last.Store(&err)
 		if s.countRequests(outcomeDone, sent); err != nil {

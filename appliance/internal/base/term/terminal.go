@@ -16,6 +16,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/exit"
+	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/otp/text"
 )
@@ -53,6 +54,16 @@ func (f *Format) String() string {
 // Say writes a message for people.
 func (t *Terminal) Say(format string, args ...any) {
 	exit.Say(t.Err, fmt.Sprintf(format, args...))
+}
+
+// QueueMessages keeps a blocked Err from blocking a service. Call Flush before the program ends.
+func (t *Terminal) QueueMessages() { t.Err = logqueue.Install(t.Err) }
+
+// Flush waits a few seconds at most for queued messages.
+func (t *Terminal) Flush() {
+	if queue, isQueued := t.Err.(*logqueue.Writer); isQueued {
+		queue.Flush()
+	}
 }
 
 // IsTerminal says whether a person is at the other end of a reader or writer.

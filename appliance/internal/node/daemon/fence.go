@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"sync"
 	"time"
 
 	"strongroom.internal/appliance/internal/node/fence"
@@ -54,15 +53,25 @@ func (s *service) serveUnlessStopped(ctx context.Context) (err error) {
 // isStopped reports whether a context has ended because a restore has stopped the node.
 func isStopped(ctx context.Context) bool { return errors.Is(context.Cause(ctx), fence.ErrStopped) }
 
-// runInBackground starts some work. The returned function ends it, and waits for it.
+// stallLimit is how long one round of a task may take before the status reports it. stopTimeout is how long the end of a task
+// may take.
+const stallLimit, stopTimeout = time.Minute, 5 * time.Second
+
+// runInBackground starts some work. The returned function ends it, and waits for it, unless it hangs.
 func runInBackground(ctx context.Context, work func(context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() { work(ctx) })
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		work(ctx)
+	}()
 
 	return func() {
 		cancel()
-		running.Wait()
+		select {
+		case <-ended:
+		case <-time.After(stopTimeout):
+		}
 	}
 }
 
@@ -174,7 +183,10 @@ func (s *service) repeatWork(ctx context.Context, what string, work func() (isDo
 // followStanding keeps the guard and the state in step, until ctx ends.
 func (s *service) followStanding(ctx context.Context, n *Node) {
 	decided := map[machine.EpochID]bool{}
-	s.repeatWork(ctx, "noting the cluster's epoch, operators and members", func() (isDone bool, err error) {
+	const task = "noting the cluster's epoch, operators and members"
+	s.repeatWork(ctx, task, func() (isDone bool, err error) {
+		defer n.node.WatchTask(task, stallLimit)()
+
 		err = s.guard.CopyStanding(n.Engine)
 		for _, resume := range s.guard.ListUncommittedResumes() {
 			if !decided[resume.Epoch] && n.Engine.HearsLeader() {

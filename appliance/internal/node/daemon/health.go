@@ -13,10 +13,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"strongroom.internal/api"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/httpserver"
+	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/cluster/node"
 )
 
@@ -141,4 +144,15 @@ func LocalHealth(ctx context.Context, path string) ([]Health, error) {
 		n.Problem, n.Reason, _ = strings.Cut(strings.TrimPrefix(strings.TrimSpace(string(said)), "not ready: "), "\n")
 	}
 	return []Health{n}, nil
+}
+
+// newRegistry returns the metrics of the process, to which the API adds the node's.
+func newRegistry() *prometheus.Registry {
+	droppedLines := prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "strongroom_journal_dropped_lines_total", Help: "Lines of the node's own log that a blocked journal has cost.",
+	}, func() float64 { return float64(logqueue.OfProcess().Dropped()) })
+
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), droppedLines)
+	return registry
 }

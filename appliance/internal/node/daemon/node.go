@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -15,8 +16,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api"
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/place"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/logqueue"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
@@ -41,6 +45,8 @@ type Node struct {
 	node   *node.Node
 	chain  atomic.Pointer[[][]byte] // the node's certificate, leaf first
 	ready  atomic.Bool              // it can verify codes, as far as it knows without asking the others
+
+	started atomic.Pointer[node.Node] // node, for the engine, which runs before that is set
 
 	identityKey atomic.Pointer[crypto.Signer] // nil until the module has found it
 
@@ -147,12 +153,30 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 		Level:          machine.Known,
 		LastSigned:     audit.Head{Tree: signed.Tree, Size: signed.Size, Root: signed.Root},
 		Ready:          n.ready.Load,
+		Fitness:        n.measureFitness,
+		OnFatal:        exitAtOnce,
+		Dial:           client.Dialer{}.DialContext,
 		Logger:         n.log.Named("cluster"),
 		Clock:          failpoint.Now,
 		Heartbeat:      n.config.Cluster.Heartbeat,
 		CacheBytes:     int64(n.config.Limits.CacheMiB) << 20,
 		MinFreeBytes:   uint64(n.config.Limits.MinFreeMiB) << 20,
 	}, nil
+}
+
+func (n *Node) measureFitness() cluster.Fitness {
+	if started := n.started.Load(); started != nil {
+		return started.Fitness()
+	}
+	return cluster.Fitness{}
+}
+
+// exitAtOnce ends a node that must not go on, even if its journal is blocked.
+func exitAtOnce(why error) {
+	stderr := logqueue.OfProcess()
+	fmt.Fprintln(stderr, "strongroom: this node must not go on:", why)
+	stderr.Flush()
+	os.Exit(term.ExitFatal)
 }
 
 // snapshotTimeout bounds the module's part in sending or taking a snapshot.
@@ -197,7 +221,7 @@ func (n *Node) initNode(version string) (err error) {
 		NodeID: n.config.Node.ID, Pool: n.pool, Queue: n.queue, Engine: n.Engine, Members: n.Engine,
 		Machine: n.Machine, Hooks: n.hooks,
 		Memory: &datadir.Memory{Dir: n.config.Node.DataDir}, Log: n.log.Named("node"), Version: version,
-		Body: api.NoticeBody, Now: failpoint.Now, NotesDir: n.config.Node.DataDir,
+		Body: api.NoticeBody, Now: failpoint.Now, NotesDir: n.config.Node.DataDir, Dial: client.Dialer{}.DialContext,
 		Addresses: node.Addresses{
 			Cluster: n.config.ClusterAddress(), API: n.config.APIAddress(), Names: n.config.API.Names,
 		},
@@ -209,6 +233,7 @@ func (n *Node) initNode(version string) (err error) {
 	}
 	c.Locate = places.Locate
 	n.node, err = node.New(c)
+	n.started.Store(n.node)
 	return err
 }
 

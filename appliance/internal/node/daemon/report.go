@@ -17,7 +17,10 @@ const maxReportedTroubles = 10
 // writeReports keeps the report for the image's supervisor up to date, until ctx ends.
 func (n *Node) writeReports(ctx context.Context, handler *api.API) {
 	for tick := time.Tick(nodereport.Interval); ; {
-		if err := n.writeReport(ctx, handler); err != nil && ctx.Err() == nil {
+		end := n.node.WatchTask("writing the console's report", stallLimit)
+		err := n.writeReport(ctx, handler)
+		end()
+		if err != nil && ctx.Err() == nil {
 			n.log.Warn("the console won't show this node's state", "error", err)
 		}
 		select {

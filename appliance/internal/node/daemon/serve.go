@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,6 +21,7 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/backups"
@@ -27,6 +29,7 @@ import (
 	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/appliance/internal/node/nodereport"
+	"strongroom.internal/cluster/node"
 )
 
 // closeTimeout bounds an orderly end: hand over the lead, finish requests, flush the state.
@@ -147,6 +150,7 @@ func (n *Node) newAPIServer() (*api.Server, error) {
 	handler, err := api.New(api.Config{
 		Node: n.node, TrustDomain: n.Identity.TrustDomain, ApprovalKey: string(approvalKey), Log: n.log.Named("api"),
 		MaxInFlight: n.config.Limits.RequestsInFlight, MaxWrong: n.config.Limits.WrongCodes, Image: os.Getenv(nodereport.ImageVariable),
+		Registry: newRegistry(),
 	})
 	if err != nil {
 		return nil, err
@@ -177,22 +181,14 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 		n.node.FindPINFileInClear = n.config.FindPINFileInClear
 		n.node.LacksPIN = n.config.Module.Kind == config.TPM && n.config.Module.PINFile == ""
 	}
-	if n.config.Backup.To != "" {
-		s := backups.NewSchedule(n.config.Backup, n.node, n.log.Named("backup"))
-		group.Go(func() error { s.Run(working); return nil })
-	}
-	if os.Getenv(nodereport.ImageVariable) != "" {
-		group.Go(func() error { n.writeReports(working, server.API); return nil })
-	}
+	endTasks := n.startTasks(working, server.API, system)
+	defer endTasks()
 	apiEnded := make(chan struct{})
 	group.Go(func() error {
 		defer close(apiEnded)
 		return server.Run(serving)
 	})
 	group.Go(func() error { return n.node.Run(working) })
-	group.Go(func() error { n.transferLeadershipWhenUnfit(working); return nil })
-	group.Go(func() error { n.logModuleWarnings(working); return nil })
-	group.Go(func() error { system.runWatchdog(working, n.statusLine, n.probeEngine); return nil })
 	system.notifyReady()
 	n.log.Info("serving", "api", n.config.API.Listen, "cluster", n.config.Cluster.Listen)
 	if n.config.Audit.PublicListen != "" {
@@ -219,6 +215,33 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	<-apiEnded
 	stopWorking()
 	return group.Wait()
+}
+
+// startTasks starts the background work that package node doesn't have. The returned function ends it, and doesn't wait for
+// a task that hangs.
+func (n *Node) startTasks(ctx context.Context, handler *api.API, system *systemdNotifier) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+
+	if n.config.Backup.To != "" {
+		schedule := backups.NewSchedule(n.config.Backup, n.node, n.log.Named("backup"))
+		tasks.Go(func() { schedule.Run(ctx) })
+	}
+	if os.Getenv(nodereport.ImageVariable) != "" {
+		tasks.Go(func() { n.writeReports(ctx, handler) })
+	}
+	checkJournal := func(context.Context) error { return logqueue.OfProcess().Check() }
+	tasks.Go(func() {
+		n.node.RunTask(ctx, node.Task{Name: "writing the node's own log", Run: checkJournal, IsSilent: true})
+	})
+	tasks.Go(func() { n.transferLeadershipWhenUnfit(ctx) })
+	tasks.Go(func() { n.logModuleWarnings(ctx) })
+	tasks.Go(func() { system.runWatchdog(ctx, n.statusLine, n.probeEngine) })
+
+	return func() {
+		cancel()
+		n.node.AwaitTasks(&tasks)
+	}
 }
 
 // statusLine is for systemctl status.

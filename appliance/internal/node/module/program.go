@@ -14,6 +14,7 @@ import (
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/exit"
+	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/appliance/internal/base/platform"
 )
 
@@ -38,9 +39,12 @@ func RunProgram(version string, args []string) int {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the program at once
 
+	stderr := logqueue.Install(os.Stderr)
+	defer stderr.Flush()
+
 	err := runCommandLine(ctx, version, args)
 	if err != nil {
-		exit.Say(os.Stderr, exit.Explain(err, exit.Advice(err)))
+		exit.Say(stderr, exit.Explain(err, exit.Advice(err)))
 	}
 	return exit.Code(err)
 }
@@ -72,7 +76,7 @@ func runCommandLine(ctx context.Context, version string, args []string) error {
 		_, err = fmt.Print(formatVersion(version))
 		return err
 	}
-	return service.Run(ctx, os.Stderr)
+	return service.Run(ctx, logqueue.OfProcess())
 }
 
 func formatVersion(version string) string { return programName + " version " + version + "\n" }

@@ -33,6 +33,7 @@ type Server struct {
 	host, address string
 	startTLS      bool
 	dial          func(ctx context.Context, network, address string) (net.Conn, error)
+	observer      func() (end func(error))
 
 	bulkTurn chan struct{} // lets one bulk message compete for turn, so that a warning waits for one at most
 	turn     chan struct{} // guards the rest
@@ -84,6 +85,10 @@ func New(c Config) (_ *Server, problems []error) {
 	}
 	return s, nil
 }
+
+// Observe has a function called before each exchange with the server, one at a time. The function that it returns gets the
+// server's failure, or nil. Call Observe before the first message.
+func (s *Server) Observe(observer func() (end func(error))) { s.observer = observer }
 
 // Ready returns an error unless the server answers, and accepts the sign-in and the sender. It sends nothing, and tries once.
 func (s *Server) Ready(ctx context.Context) error {
@@ -185,11 +190,23 @@ func (s *Server) sendIfDue(ctx context.Context, m Message) (wait time.Duration, 
 
 // transact names the sender, and calls rest. It keeps the connection unless the server has failed. The caller has the turn.
 func (s *Server) transact(ctx context.Context, rest func(*session) error) error {
+	report := func(error) {}
+	if s.observer != nil {
+		report = s.observer()
+	}
+
 	err := s.beginMessage(ctx)
 	if err == nil {
 		err = rest(s.session)
 	}
-	if _, rejected := errors.AsType[Rejection](err); err == nil || rejected && s.session.client.Reset() == nil {
+	_, isRejected := errors.AsType[Rejection](err)
+	if isRejected { // the server works
+		report(nil)
+	} else {
+		report(err)
+	}
+
+	if err == nil || isRejected && s.session.client.Reset() == nil {
 		s.session.idle.Reset(idleTimeout)
 	} else {
 		s.disconnect()

@@ -90,6 +90,7 @@ func (app *App) writeAnswer(w http.ResponseWriter, r *http.Request, answer any, 
 		app.Log.Error("encoding an answer to the app", "error", err)
 		status = http.StatusInternalServerError
 	}
+	app.setTimeHeaders(r.Context(), w.Header())
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)

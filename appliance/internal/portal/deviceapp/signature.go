@@ -17,7 +17,7 @@ import (
 const (
 	// callDomain begins what the app signs for the portal. The cluster accepts it for nothing.
 	callDomain = "strongroom/web-app-call/v1"
-	// maxCallAge bounds the signed time in both directions. The app signs the portal's time, so its own clock doesn't matter.
+	// maxCallAge bounds the signed time in both directions. The app signs the nodes' time, so its own clock doesn't matter.
 	maxCallAge = 2 * time.Minute
 )
 
@@ -57,8 +57,8 @@ type deviceName struct {
 // Its owner hasn't left, but the device can be suspended. The cluster refuses what such a device signs for it; for other changes, check with requireActive.
 func HandleSigned[Body any](app *App, name string, act func(context.Context, DeviceCall, *Body) (answer any, err error)) {
 	Handle(app, name, func(ctx context.Context, call Call, signed *signedCall) (any, error) {
-		if time.Since(time.UnixMilli(signed.TimeMS)).Abs() > maxCallAge {
-			return nil, errClock
+		if err := app.checkSignedTime(ctx, time.UnixMilli(signed.TimeMS)); err != nil {
+			return nil, err
 		}
 		refund, ok := app.chargeUnlessKnown(call.Request, signed)
 		if !ok {

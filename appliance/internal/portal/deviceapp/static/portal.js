@@ -1,4 +1,4 @@
-// Calls of the portal, and its clock.
+// Calls of the portal, and the nodes' clock.
 
 import { encodeBase64 } from "./bytes.js";
 import { getDevice } from "./device.js";
@@ -10,7 +10,7 @@ import { isProblem, Problem } from "./problem.js";
 
 /** Longer than the portal lets a call of the inbox wait. */
 const timeoutMS = 35_000;
-/** The header Date has only seconds, so a smaller difference says nothing. */
+/** The portal knows the nodes' time only to a second, so a smaller difference says nothing. */
 const leastClockErrorMS = 3000;
 
 /** The error is stored, so that a code is right after a start without a network too. */
@@ -26,14 +26,15 @@ function readClockError() {
   }
 }
 
-/** The portal's time as far as it is known, so that a wrong clock on the phone does no harm. */
+/** The nodes' time as far as it is known, so that a wrong clock on the phone does no harm. */
 export function getTimeMS() {
   return Date.now() - clockErrorMS;
 }
 
 /** @param {Response} response */
 function learnTime(response) {
-  const error = Date.now() - Date.parse(response.headers.get("Date") ?? "");
+  const told = response.headers.get("Cluster-Time"); // a portal of an earlier release has only Date
+  const error = Date.now() - (told ? Number(told) : Date.parse(response.headers.get("Date") ?? ""));
   if (Number.isNaN(error)) return;
   clockErrorMS = Math.abs(error) < leastClockErrorMS ? 0 : error;
   try {
