@@ -131,7 +131,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 		var serversErr error
 		result.Servers, serversErr = s.tryServers(ctx)
 		err = errors.Join(err, serversErr)
-		if !slices.ContainsFunc(result.Servers, func(t serverTrial) bool { return t.Result == "ok" }) {
+		if !slices.ContainsFunc(result.Servers, func(t serverTrial) bool { return t.Result != "failed" }) {
 			result.addCritical(errors.New("no directory server works"))
 		}
 	}
@@ -210,6 +210,9 @@ func (s *service) tryServers(ctx context.Context) (trials []serverTrial, _ error
 			trial.Result = "failed"
 			// Only the text: a TLS or network error would get the advice that is meant for nodes.
 			failures = append(failures, fmt.Errorf("ldap: %s: %s", status.Address, status.Err.Error()))
+		} else if status.Slowness != nil {
+			trial.Result = "slow"
+			failures = append(failures, fmt.Errorf("ldap: %s: %w", status.Address, status.Slowness))
 		}
 		trials = append(trials, trial)
 	}

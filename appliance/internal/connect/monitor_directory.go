@@ -12,7 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
-// directoryProbeInterval is how often a connector asks each server. Otherwise, nobody would notice that a spare one has failed.
+// directoryProbeInterval is how often a connector checks its groups and its access rules.
 const directoryProbeInterval = 30 * time.Second
 
 // serverWatch reports which servers of the directory work. Metrics name a server by its place in urls.
@@ -21,9 +21,18 @@ type serverWatch struct {
 	up       *prometheus.GaugeVec
 	failures *prometheus.CounterVec
 
-	mu        sync.Mutex
-	isFailing map[int]bool
+	mu     sync.Mutex
+	states map[int]serverState // by the server's number
 }
+
+// serverState is what the log has last said about a server.
+type serverState int
+
+const (
+	serverWorks serverState = iota // also before its first answer
+	serverIsSlow
+	serverFails
+)
 
 // useDirectory adds a directory, unless it is nil, to the health check, the metrics and Try. stripDomains are for Trial.Name.
 // Call it after createClusterClient.
@@ -39,9 +48,11 @@ func (s *service) useDirectory(d *directory.Directory, stripDomains ...string) {
 // watchServers observes a directory, and adds its metrics to the monitor.
 func (m *monitor) watchServers(d *directory.Directory) {
 	w := &serverWatch{
-		log: m.log, isFailing: map[int]bool{},
+		log: m.log, states: map[int]serverState{},
 		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "strongroom_connector_directory_server_up", Help: "1 if this server in urls answered the last question.", ConstLabels: m.labels,
+			Name:        "strongroom_connector_directory_server_up",
+			Help:        "1 if this server in urls answered the last question, and is fast enough for sign-ins.",
+			ConstLabels: m.labels,
 		}, []string{"server"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strongroom_connector_directory_failures_total", Help: "Questions that this server in urls didn't answer.", ConstLabels: m.labels,
@@ -62,34 +73,33 @@ func (m *monitor) watchServers(d *directory.Directory) {
 	})
 }
 
+// record updates the metrics, and logs a change of the server's state.
 func (w *serverWatch) record(status directory.ServerStatus) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	server, wasFailing := strconv.Itoa(status.Number), w.isFailing[status.Number]
-	w.isFailing[status.Number] = status.Err != nil
+	server := strconv.Itoa(status.Number)
 	failures := w.failures.WithLabelValues(server) // a rate needs the 0 before the first one
-	if status.Err == nil {
-		w.up.WithLabelValues(server).Set(1)
-		if wasFailing {
-			w.log.Info("a directory server answers again", "server", status.Address)
-		}
+
+	state, up := serverWorks, 1.0
+	if status.Err != nil {
+		state, up = serverFails, 0
+		failures.Inc()
+	} else if status.Slowness != nil {
+		state, up = serverIsSlow, 0
+	}
+	w.up.WithLabelValues(server).Set(up)
+	if state == w.states[status.Number] {
 		return
 	}
-	w.up.WithLabelValues(server).Set(0)
-	failures.Inc()
-	if !wasFailing {
-		w.log.Warn("a directory server has failed; the others in urls are asked", "server", status.Address, "error", status.Err)
-	}
-}
 
-// keepProbing asks each server until ctx ends.
-func keepProbing(ctx context.Context, d *directory.Directory) {
-	for {
-		d.ProbeServers(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(directoryProbeInterval):
-		}
+	w.states[status.Number] = state
+	switch state {
+	case serverWorks:
+		w.log.Info("a directory server answers again", "server", status.Address)
+	case serverIsSlow:
+		w.log.Warn("a directory server is slow; faster ones in urls are asked first",
+			"server", status.Address, "error", status.Slowness)
+	case serverFails:
+		w.log.Warn("a directory server has failed; the others in urls are asked", "server", status.Address, "error", status.Err)
 	}
 }

@@ -107,6 +107,9 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 		s.addAdvisoryProbe(c.Push.Probe)
 	}
 	s.useDirectory(c.Directory, c.StripDomains...)
+	if c.Directory != nil {
+		c.Directory.ExpectPasswords()
+	}
 	if c.EnrolWithPassword && !c.Directory.HasOneNameEach() {
 		s.log.Warn("enrol_with_password offers nothing to people whom the filter finds by several names: set account_attribute in [ldap]")
 	}

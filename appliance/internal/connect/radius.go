@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -55,6 +56,9 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 		s.access.applications = append(s.access.applications, application)
 	}
 	s.useDirectory(cfg.directory, stripDomains...)
+	if cfg.directory != nil && !slices.ContainsFunc(cfg.clients, canSignInWithLookup) {
+		cfg.directory.ExpectPasswords()
+	}
 	rules := accessForRadius{gate: s.openGateForCodes(), applications: cfg.applications, help: cfg.help}
 	server, err := radius.New(radius.Config{
 		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Access: rules, Help: cfg.help, Log: s.log,

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"slices"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/radius"
@@ -56,4 +57,10 @@ func (d ldapForRadius) findRadiusPerson(ctx context.Context, p directory.Person,
 		Account: account, Login: p.Login, Exact: len(p.OtherSpellings) > 0 || account != p.Account,
 		Entry: p,
 	}, err
+}
+
+// canSignInWithLookup reports whether a gateway has sign-ins for which the directory checks no password.
+func canSignInWithLookup(gateway radius.Client) bool {
+	return gateway.ChecksPassword ||
+		slices.Contains(gateway.Accepts, radius.Code) || slices.Contains(gateway.Accepts, radius.AppPassword)
 }

@@ -90,7 +90,7 @@ func (k Connector) openAndServe(ctx context.Context, path string, log hclog.Logg
 	if s.directory != nil {
 		s.directory.RecordGroups()
 		s.watchServers(s.directory)
-		go keepProbing(ctx, s.directory)
+		go s.directory.KeepProbing(ctx)
 	}
 	if s.directory != nil || s.access.gate != nil {
 		s.startWatchingGroups(ctx)

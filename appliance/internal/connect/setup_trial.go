@@ -48,6 +48,9 @@ func (k Connector) TryForSetup(ctx context.Context, path string, skips SetupSkip
 			if server.Err != nil {
 				return trial, fmt.Errorf("%w at %s: %w", ErrDirectoryTrial, server.Address, server.Err)
 			}
+			if server.Slowness != nil {
+				trial.Warnings = append(trial.Warnings, fmt.Sprintf("ldap: %s: %v", server.Address, server.Slowness))
+			}
 		}
 		for _, warning := range people.WarnOfUnsetKind() {
 			trial.Warnings = append(trial.Warnings, warning.Error())

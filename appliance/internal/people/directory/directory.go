@@ -21,17 +21,17 @@ import (
 
 // Directory asks LDAP servers. It is safe for concurrent use.
 type Directory struct {
-	config          Config
-	servers         []server
-	filterGroups    []GroupSetting
-	preferredServer atomic.Int32 // the server to begin with: it stays until it fails
-	hasEntryUUIDs   atomic.Bool  // the last id was one, so that attribute is tried first
-	observer        func(ServerStatus)
-	idle            idleConnections
-	defersGroups    bool
-	memberLists     sync.Map // a memberList for the DN of each group that settings depend on
-	memory          groupMemory
-	judgedGroups    sync.Map // has the id of each group for which this process has recorded whether it is empty
+	config         Config
+	servers        []server
+	filterGroups   []GroupSetting
+	tracker        *healthTracker
+	cheapestSignIn workload
+	hasEntryUUIDs  atomic.Bool // the last id was one, so that attribute is tried first
+	idle           idleConnections
+	defersGroups   bool
+	memberLists    sync.Map // a memberList for the DN of each group that settings depend on
+	memory         groupMemory
+	judgedGroups   sync.Map // has the id of each group for which this process has recorded whether it is empty
 }
 
 // New makes a Directory. It doesn't connect.
@@ -39,7 +39,7 @@ func New(c Config) (*Directory, error) {
 	if err := errors.Join(c.Problems()...); err != nil {
 		return nil, err
 	}
-	d := &Directory{config: c.withDefaults()}
+	d := &Directory{config: c.withDefaults(), cheapestSignIn: cheapestLookup}
 	d.config.detected = new(atomic.Pointer[serverTraits])
 	d.filterGroups = listFilterGroups(d.config.Filter)
 	d.idle.byServer = map[server][]*keptConnection{}
@@ -47,6 +47,7 @@ func New(c Config) (*Directory, error) {
 		s, _ := parseServer(text)
 		d.servers = append(d.servers, s)
 	}
+	d.tracker = newHealthTracker(d.servers)
 	return d, nil
 }
 

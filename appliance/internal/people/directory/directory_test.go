@@ -106,8 +106,9 @@ func TestTheNextServerTakesOver(t *testing.T) {
 			t.Errorf("%s, a server that hangs: %v", scheme, err)
 		}
 		cancel()
-		if got, err := d.Authenticate(t.Context(), "ann", password); got.Account != "ann" || d.preferredServer.Load() != 2 {
-			t.Errorf("%s, the next request: %v, %v, and then server %d is first", scheme, got, err, d.preferredServer.Load())
+		got, err := d.Authenticate(t.Context(), "ann", password)
+		if order := orderServers(d.tracker.snapshot(), time.Now()); got.Account != "ann" || order[0] != 2 {
+			t.Errorf("%s, the next request: %v, %v, and then the order is %v", scheme, got, err, order)
 		}
 	}
 }

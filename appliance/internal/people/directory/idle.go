@@ -2,7 +2,6 @@ package directory
 
 import (
 	"context"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -18,8 +17,7 @@ type idleConnections struct {
 }
 
 type keptConnection struct {
-	conn   *ldap.Conn
-	socket net.Conn
+	connection
 	usedAt time.Time
 	expiry *time.Timer
 }
@@ -48,11 +46,11 @@ func (d *Directory) queryKeepingConnection(ctx context.Context, question keptQue
 		}
 		ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 		defer cancel()
-		conn, socket, err := d.connect(ctx, s)
+		c, err := d.connect(ctx, s)
 		if err != nil {
 			return err
 		}
-		return d.askAndKeep(ctx, s, &keptConnection{conn: conn, socket: socket}, question)
+		return d.askAndKeep(ctx, s, &keptConnection{connection: c}, question)
 	})
 }
 
@@ -79,11 +77,6 @@ func (c *keptConnection) isAlive(ctx context.Context) bool {
 		return false
 	}
 	return true
-}
-
-func (c *keptConnection) close() {
-	_ = c.socket.Close()
-	_ = c.conn.Close()
 }
 
 // take returns nil if the server has no idle connection.

@@ -27,18 +27,44 @@ const (
 //
 // Those who are disabled or past their end date are listed, and HasLeft marks them. Each person has an ID, and none has Groups.
 // Account is empty if the entry can't name one; Barred or Doubt then says why.
-func (d *Directory) Members(ctx context.Context, group string) (people []Person, err error) {
-	err = d.queryServers(ctx, listTimeout, func(conn *ldap.Conn) error {
-		conn.SetTimeout(pageTimeout)
-		people, err = d.listMembers(conn, group)
-		return err
+func (d *Directory) Members(ctx context.Context, group string) ([]Person, error) {
+	list, err := d.ReadMembers(ctx, group)
+	return list.People, err
+}
+
+// Roster is the result of Members, with its source.
+type Roster struct {
+	People []Person
+	// Fallback is the address of the server that has answered, unless that is the first in urls. Its data may be hours
+	// older than what an earlier list had.
+	Fallback string
+}
+
+// ReadMembers is Members, and also says whether a fallback server has answered. It asks the first server in urls
+// unless that is failing, even if it is slow.
+func (d *Directory) ReadMembers(ctx context.Context, group string) (Roster, error) {
+	var people []Person
+	var source server
+	order := orderServersForSync(d.tracker.snapshot(), time.Now())
+	err := d.tryServersInOrder(ctx, order, func(s server) error {
+		source = s
+		return d.queryServer(ctx, s, listTimeout, func(conn *ldap.Conn) (err error) {
+			conn.SetTimeout(pageTimeout)
+			people, err = d.listMembers(conn, group)
+			return err
+		})
 	})
 	if err != nil {
-		return nil, err
+		return Roster{}, err
 	}
+
 	markSharedAccounts(people)
 	slices.SortFunc(people, func(a, b Person) int { return cmp.Or(cmp.Compare(a.Login, b.Login), cmp.Compare(a.ID, b.ID)) })
-	return people, nil
+	roster := Roster{People: people}
+	if source != d.servers[0] {
+		roster.Fallback = source.address
+	}
+	return roster, nil
 }
 
 func (d *Directory) listMembers(conn *ldap.Conn, group string) ([]Person, error) {

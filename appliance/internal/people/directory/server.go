@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -16,74 +14,16 @@ import (
 // serverTimeout bounds all steps with one server, so that a server that hangs leaves time for another.
 const serverTimeout = 3 * time.Second
 
-// ServerStatus is the result of a question to one server.
-type ServerStatus struct {
-	Number  int // in urls, from 1
-	Address string
-	Err     error // nil: it has answered, perhaps with a refusal
+// connection is bound as bind_dn when it is new or idle.
+type connection struct {
+	conn    *ldap.Conn
+	socket  net.Conn
+	opening timing // has no search
 }
 
-// Observe has a function called after each question to a server. Call it before the first question.
-func (d *Directory) Observe(observer func(ServerStatus)) { d.observer = observer }
-
-// Ready returns an error unless a server answers, accepts bind_dn and its password, and can search under base_dn.
-func (d *Directory) Ready(ctx context.Context) error { return d.queryWithFailover(ctx, d.trySearch) }
-
-// ProbeServers asks every server what Ready asks one of them.
-func (d *Directory) ProbeServers(ctx context.Context) []ServerStatus {
-	return d.queryEachServer(ctx, d.trySearch)
-}
-
-// CheckServers is ProbeServers, and also demands that the filter finds somebody, and that their state and groups can be read.
-func (d *Directory) CheckServers(ctx context.Context) []ServerStatus {
-	return d.queryEachServer(ctx, func(conn *ldap.Conn) error {
-		found, err := conn.Search(&ldap.SearchRequest{
-			BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, Filter: d.config.filterForAnyName(), SizeLimit: 1,
-			Attributes: slices.Concat(membershipAttributes, leaverAttributes),
-		})
-		switch {
-		case found != nil && slices.ContainsFunc(found.Entries, d.config.hidesAccountState):
-			return errHiddenState
-		case found != nil && len(found.Entries) > 0:
-			_, err := readEntry(conn, d.config.groupBase(), anyEntry, noAttributes)
-			if err != nil && d.config.Kind != "" {
-				return fmt.Errorf("searching for groups under %s (group_base_dn): %w", d.config.groupBase(), err)
-			}
-			_, err = d.newMembershipSearch(conn).findGroupsOf(found.Entries[0])
-			return err
-		case err != nil:
-			return fmt.Errorf("searching under base_dn: %w", stripServerText(err))
-		}
-		return errors.New("the filter finds nobody under base_dn: check kind, filter and base_dn, and what bind_dn may read")
-	})
-}
-
-func (d *Directory) trySearch(conn *ldap.Conn) error {
-	if _, err := d.searchOneEntry(conn, d.config.filterForName("strongroom-probe"), noAttributes); RefusalOf(err) == "" {
-		return err
-	}
-	return nil
-}
-
-func (d *Directory) queryEachServer(ctx context.Context, question func(*ldap.Conn) error) []ServerStatus {
-	statuses := make([]ServerStatus, len(d.servers))
-	var all sync.WaitGroup
-	for i, s := range d.servers {
-		all.Go(func() { statuses[i] = d.reportResult(ctx, i, d.queryServer(ctx, s, serverTimeout, question)) })
-	}
-	all.Wait()
-	return statuses
-}
-
-func (d *Directory) reportResult(ctx context.Context, index int, err error) ServerStatus {
-	status := ServerStatus{Number: index + 1, Address: d.servers[index].address}
-	if RefusalOf(err) == "" {
-		status.Err = err
-	}
-	if d.observer != nil && !errors.Is(ctx.Err(), context.Canceled) { // a caller that has left is no fault of the server
-		d.observer(status)
-	}
-	return status
+func (c connection) close() {
+	_ = c.socket.Close()
+	_ = c.conn.Close()
 }
 
 // queryWithFailover runs a query on one server after the other, until one decides.
@@ -96,17 +36,22 @@ func (d *Directory) queryServers(ctx context.Context, timeout time.Duration, que
 	return d.tryServersInTurn(ctx, func(s server) error { return d.queryServer(ctx, s, timeout, question) })
 }
 
+// tryServersInTurn begins with the healthiest server.
 func (d *Directory) tryServersInTurn(ctx context.Context, try func(server) error) error {
+	return d.tryServersInOrder(ctx, orderServers(d.tracker.snapshot(), time.Now()), try)
+}
+
+func (d *Directory) tryServersInOrder(ctx context.Context, order []int, try func(server) error) error {
 	var failures []error
-	first := int(d.preferredServer.Load())
-	for i := range d.servers {
-		at := (first + i) % len(d.servers)
-		err := try(d.servers[at])
-		if d.reportResult(ctx, at, err).Err == nil {
+	for _, index := range order {
+		began := time.Now()
+		err := try(d.servers[index])
+		status := d.tracker.recordQuestion(ctx, index, newResult(began, err))
+		if status.Err == nil {
 			return err
 		}
-		d.preferredServer.CompareAndSwap(int32(at), int32((at+1)%len(d.servers)))
-		failures = append(failures, fmt.Errorf("asking %s: %w", d.servers[at].address, err))
+
+		failures = append(failures, fmt.Errorf("asking %s: %w", status.Address, err))
 		if ctx.Err() != nil {
 			break
 		}
@@ -117,44 +62,47 @@ func (d *Directory) tryServersInTurn(ctx context.Context, try func(server) error
 func (d *Directory) queryServer(ctx context.Context, s server, timeout time.Duration, question func(*ldap.Conn) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, socket, err := d.connect(ctx, s)
+	c, err := d.connect(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer socket.Close()
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = socket.Close() })() // which ends the step that waits
-	return explainTimeout(ctx, question(conn))
+	defer c.close()
+	defer context.AfterFunc(ctx, func() { _ = c.socket.Close() })() // which ends the step that waits
+	return explainTimeout(ctx, question(c.conn))
 }
 
 // connect opens a connection with TLS, and binds as bind_dn.
-func (d *Directory) connect(ctx context.Context, s server) (*ldap.Conn, net.Conn, error) {
+func (d *Directory) connect(ctx context.Context, s server) (connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
+	began := time.Now()
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", s.address)
 	if err != nil {
-		return nil, nil, err
+		return connection{}, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+
 	conn, err := d.startTLS(socket, s)
 	if err != nil {
 		_ = socket.Close()
-		return nil, nil, explainTimeout(ctx, fmt.Errorf("starting TLS: %w", err))
+		return connection{}, explainTimeout(ctx, fmt.Errorf("starting TLS: %w", err))
 	}
+	c, connected := connection{conn: conn, socket: socket}, time.Now()
+
 	if err := d.bindAsSearchUser(conn); err != nil {
-		_ = socket.Close()
-		_ = conn.Close()
-		return nil, nil, explainTimeout(ctx, fmt.Errorf("signing in with bind_dn and bind_password_file: %w", explainBindError(err)))
+		c.close()
+		err = fmt.Errorf("signing in with bind_dn and bind_password_file: %w", explainBindError(err))
+		return connection{}, explainTimeout(ctx, err)
 	}
+	c.opening = timing{connect: connected.Sub(began), bind: time.Since(connected)}
 
 	if d.config.detected.Load() == nil {
 		if err := d.detectTraits(conn); err != nil {
-			_ = socket.Close()
-			_ = conn.Close()
-			return nil, nil, explainTimeout(ctx, err)
+			c.close()
+			return connection{}, explainTimeout(ctx, err)
 		}
 	}
-	return conn, socket, nil
+	return c, nil
 }
 
 func (d *Directory) startTLS(socket net.Conn, s server) (*ldap.Conn, error) {
