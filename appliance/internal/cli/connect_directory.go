@@ -129,11 +129,18 @@ func printPlan(ctx context.Context, t *term.Terminal, s *dirsync.Synchroniser) e
 			rows = append(rows, row{change, step.Account, step.Owner.Login, step.Reason})
 		}
 	}
+	for _, held := range plan.Held {
+		rows = append(rows, row{dirsync.Hold, held.Account, held.Login, held.Describe()})
+	}
 	for _, letter := range plan.Letters {
 		rows = append(rows, row{dirsync.Mail, letter.Account, letter.Login, fmt.Sprintf("number %d, to %s", letter.Number, letter.Address)})
 	}
 	err = t.Print(rows)
 	t.Say("%d people: %d accounts would be changed, and %d mails sent", plan.People, len(plan.Steps), len(plan.Letters))
+	if plan.Fallback != "" {
+		t.Say("the first server in urls has failed, so this plan is from %s, which may lag: %d changes are held",
+			plan.Fallback, len(plan.Held))
+	}
 	sayTroubles(t, plan)
 	if plan.IsMassDeparture() {
 		t.Say("%v", dirsync.MassDepartureError{Departures: plan.Departures, Open: plan.Open})

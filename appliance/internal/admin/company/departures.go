@@ -64,11 +64,18 @@ func (x *installation) planAccounts(ctx context.Context) error {
 				changes.Opened = append(changes.Opened, step.Owner.Login)
 			}
 		}
+		for _, held := range plan.Held { // a later run makes these changes, so whoever approves must see them
+			if held.Change == dirsync.Suspend {
+				changes.Suspended = append(changes.Suspended, held.Login)
+			} else {
+				changes.Opened = append(changes.Opened, held.Login)
+			}
+		}
 		return nil
 	})
 }
 
-// suspendLeavers does the part of a synchronisation that closes.
+// suspendLeavers does the part of a synchronisation that closes. Like a run, it leaves out what the plan holds back.
 func (x *installation) suspendLeavers(ctx context.Context) error {
 	return x.withSyncPlan(ctx, func(cluster *client.Client, plan *dirsync.Plan) error {
 		if plan.IsMassDeparture() {

@@ -16,6 +16,7 @@ type Rules struct {
 	DeleteAfter    time.Duration // from a leaver's suspension; 0: never
 	InvitationLife time.Duration // 0: nobody is invited
 	Reminders      int
+	ReplicaLag     time.Duration // how far the list of people may be behind an earlier run's; 0: it is current
 }
 
 // Change is one thing that a run does to an account.
@@ -29,6 +30,7 @@ const (
 	Resume  Change = "resume"
 	Delete  Change = "delete"
 	Mail    Change = "mail" // a Letter; no Step has it
+	Hold    Change = "hold" // a HeldChange; no Step has it
 )
 
 // Step is all that a run changes in one account.
@@ -42,6 +44,9 @@ type Step struct {
 // Plan is what a run has to do, and what it can't do.
 type Plan struct {
 	warned []wire.AccountRow // see listWarnedAccounts
+
+	Fallback string // the server that has listed the people, unless it is the first in urls
+	Held     []HeldChange
 
 	Steps   []Step
 	Letters []Letter
@@ -81,7 +86,7 @@ func NewPlan(people []directory.Person, accounts []wire.AccountRow, rules Rules,
 		case a.Person == nil && !b.isListed[a.Account]:
 			b.addLink(Link{Account: a.Account, Person: leaverID(a), Note: noteNobody})
 		case a.Person != nil && !b.isMember[a.Person.ID]:
-			b.planLeaver(Step{Account: a.Account, Owner: *a.Person, Reason: "the person is deleted, or not in the group"}, a)
+			b.planAbsentee(a)
 		}
 	}
 	return &b.Plan
@@ -159,13 +164,31 @@ func (b *planner) planAccount(p *directory.Person, a *wire.AccountRow) {
 		b.planLeaver(step, a)
 		return
 	}
-	if isSuspendedForDirectory(a) {
-		step.Changes = append(step.Changes, Resume)
-	} else {
+
+	switch {
+	case !isSuspendedForDirectory(a):
 		b.Open++
+	case b.mayBeUnreplicated(a.Directory.SuspendedAt):
+		b.holdChange(Resume, step, a.Directory.SuspendedAt)
+		b.addStep(step)
+		return
+	default:
+		step.Changes = append(step.Changes, Resume)
 	}
 	b.addStep(step)
 	b.planLetter(p, a)
+}
+
+// planAbsentee plans for a linked account whose user isn't listed.
+func (b *planner) planAbsentee(a *wire.AccountRow) {
+	step := Step{Account: a.Account, Owner: *a.Person, Reason: "the person is deleted, or not in the group"}
+	if !isSuspendedForDirectory(a) && b.mayBeUnreplicated(a.CreatedAt) {
+		b.Open++
+		b.holdChange(Suspend, step, a.CreatedAt)
+		return
+	}
+
+	b.planLeaver(step, a)
 }
 
 func (b *planner) planLeaver(step Step, a *wire.AccountRow) {

@@ -56,13 +56,18 @@ func (s *Synchroniser) ReadPlan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the accounts: %w", err)
 	}
-	people, err := s.Directory.Members(ctx, s.Group)
+	roster, err := s.Directory.ReadMembers(ctx, s.Group)
 	if err != nil {
 		// Not %w: its causes aren't those of a node.
 		return nil, fmt.Errorf("reading the directory failed, so nothing is changed: %v", err)
 	}
 
-	plan := NewPlan(people, accounts, s.Rules, s.Now())
+	rules := s.Rules
+	if roster.Fallback != "" {
+		rules.ReplicaLag = maxReplicaLag
+	}
+	plan := NewPlan(roster.People, accounts, rules, s.Now())
+	plan.Fallback = roster.Fallback
 	plan.warned = listWarnedAccounts(accounts)
 	return plan, nil
 }
@@ -107,6 +112,7 @@ func (s *Synchroniser) Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.logFallback(plan)
 
 	var failures []error
 	if plan.IsMassDeparture() && plan.Departures > o.AllowDepartures {
