@@ -151,7 +151,7 @@ func (o *connection) saveAndReportBackup(
 
 	seen, err := cluster.GetCluster(ctx)
 	if err == nil && seen.FeatureLevel >= machine.LevelDrills {
-		receipt := node.NewBackupReceipt(made, backups.IsOnThisMachine(path) && safe.IsOnAnyNode(ctx, seen.Nodes))
+		receipt := node.NewBackupReceipt(made, backups.IsOnThisMachine(ctx, path) && safe.IsOnAnyNode(ctx, seen.Nodes))
 		err = cluster.ReportBackup(ctx, wire.BackupReceipt{Receipt: machine.Encode(receipt)})
 	}
 	if err != nil {

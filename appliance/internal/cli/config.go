@@ -78,7 +78,14 @@ stores keys and NV indexes in the TPM, and removes them.`,
 		if errors.Is(err, datadir.ErrNoIdentity) {
 			err = nil
 		}
-		err = errors.Join(err, checkListeners(cfg), backups.CheckStore(&cfg.Backup))
+		storeErr := backups.CheckStore(ctx, &cfg.Backup)
+		if errors.Is(storeErr, backups.ErrFolderStalled) { // a node starts and serves without its backups
+			t.Warn(storeErr.Error())
+			storeErr = nil
+			cfg.Backup.To = "" // otherwise, CheckService would hang there
+		}
+
+		err = errors.Join(err, checkListeners(cfg), storeErr)
 		if withoutModule {
 			if warning := cfg.PINWarning(); warning != "" {
 				t.Warn(warning)

@@ -31,7 +31,8 @@ const (
 	partSize = 64 << 20
 	// maxSingleCopySize is the size of the largest object that AWS copies in one request.
 	maxSingleCopySize = 5 << 30
-	// stallTimeout is how long a connection may move no byte. A request is sent up to maxTries times.
+	// stallTimeout is how long a connection may move no byte, and how long an operation in a folder may take.
+	// A request is sent up to maxTries times.
 	stallTimeout = time.Minute
 	maxTries     = 4
 	// abortTimeout bounds the removal of a failed upload, for which a node that stops has to wait.

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -87,9 +86,9 @@ func (c *Chain) Fingerprint(ctx context.Context) ([]byte, error) {
 }
 
 // IsOnThisMachine reports whether the newest file would be lost with this machine.
-func (c *Chain) IsOnThisMachine() bool {
-	dir, isFolder := c.in.(folder)
-	return isFolder && IsOnThisMachine(dir.path(c.Paths[len(c.Paths)-1]))
+func (c *Chain) IsOnThisMachine(ctx context.Context) bool {
+	dir, isFolder := c.in.(*folder)
+	return isFolder && IsOnThisMachine(ctx, dir.path(c.Paths[len(c.Paths)-1]))
 }
 
 // Open opens the file with this index in Paths. It stays encrypted.
@@ -108,9 +107,10 @@ func Find(ctx context.Context, c *config.Backup, named []string) (*Chain, error)
 
 // FindOfCluster is Find for a folder or a bucket that may have the backups of several clusters. It prefers this one's.
 func FindOfCluster(ctx context.Context, c *config.Backup, named []string, clusterID string) (*Chain, error) {
-	info, err := os.Stat(named[0])
+	files := newFolder("")
+	info, err := files.stat(ctx, named[0])
 	if !strings.HasPrefix(named[0], s3Scheme) && (err != nil || !info.IsDir()) {
-		return readChain(ctx, folder(""), named)
+		return readChain(ctx, files, named)
 	}
 	in, err := openStore(c, named[0])
 	if err != nil {

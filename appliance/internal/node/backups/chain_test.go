@@ -75,7 +75,7 @@ func TestBackupsAreOrdered(t *testing.T) {
 		backwards := slices.Clone(files)
 		slices.Reverse(backwards)
 		for _, named := range [][]string{files, backwards} {
-			got, err := readChain(t.Context(), folder(""), named)
+			got, err := readChain(t.Context(), newFolder(""), named)
 			if c.refused != "" {
 				if err == nil || !strings.Contains(err.Error(), c.refused) {
 					t.Errorf("%s: %v; want %s", named, err, c.refused)
@@ -88,7 +88,7 @@ func TestBackupsAreOrdered(t *testing.T) {
 		}
 	}
 
-	afterGap, err := readChain(t.Context(), folder(dir), []string{"monday", "alone"})
+	afterGap, err := readChain(t.Context(), newFolder(dir), []string{"monday", "alone"})
 	want := []machine.MissingEntries{{Tree: "2027", Count: 512}}
 	if err != nil || len(afterGap.Paths) != 1 || !slices.Equal(afterGap.ListMissingEntries(), want) {
 		t.Errorf("a chain with a gap is %+v, %v", afterGap, err)
@@ -98,7 +98,7 @@ func TestBackupsAreOrdered(t *testing.T) {
 	for _, name := range []string{"monday", "wednesday", "saturday", "twin"} {
 		named = append(named, filepath.Join(dir, name))
 	}
-	if got, err := readChain(t.Context(), folder(""), named); err != nil || !slices.Equal(got.Paths, named) {
+	if got, err := readChain(t.Context(), newFolder(""), named); err != nil || !slices.Equal(got.Paths, named) {
 		t.Errorf("two backups of one state and one second are in the order %v, %v; want that of their paths", got, err)
 	}
 }

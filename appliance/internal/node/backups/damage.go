@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ func readStamp(ctx context.Context, in store, name string) (stamp fileStamp, err
 	defer opened.Close()
 
 	switch f := opened.(type) {
-	case *os.File:
+	case *guardedFile:
 		info, err := f.Stat()
 		if err != nil {
 			return stamp, err
@@ -51,7 +50,11 @@ func (s *Schedule) dropDamaged(ctx context.Context, in store, present backup.Abo
 			continue
 		}
 
-		if err := s.verifyUnlessUnchanged(ctx, in, b.name); err != nil {
+		err := s.verifyUnlessUnchanged(ctx, in, b.name)
+		if errors.Is(err, ErrFolderStalled) { // that says nothing about the file
+			return fmt.Errorf("reading %s: %w", b.name, err)
+		}
+		if err != nil {
 			s.known = slices.Delete(s.known, i, i+1)
 			return errors.Join(fmt.Errorf("reading %s: %w", b.name, err), s.dropDamaged(ctx, in, present))
 		}
@@ -81,20 +84,27 @@ func (s *Schedule) verifyUnlessUnchanged(ctx context.Context, in store, name str
 const bucketListPause = time.Minute
 
 // haveFilesChanged reports whether a backup has come, gone or changed since the store was read last. It reads no
-// content.
+// content. A folder that begins or ceases to hang counts as changed, so that the status follows at once.
 func (s *Schedule) haveFilesChanged(ctx context.Context) bool {
+	if s.folder != nil && s.folder.guard.takeRecovery() {
+		return true
+	}
 	if strings.HasPrefix(s.To, s3Scheme) && time.Since(s.listedAt) < bucketListPause {
 		return false
 	}
 	s.listedAt = time.Now()
 
-	in, err := openStore(&s.Backup, s.To)
+	in, err := s.openStore()
 	var names map[string]bool
 	if err == nil {
 		names, err = listBackupNames(ctx, in)
 	}
+	reported := s.Node.LastBackup.Load().Err
+	if errors.Is(err, ErrFolderStalled) {
+		return !errors.Is(reported, ErrFolderStalled)
+	}
 	if err != nil && !isNotExist(err) {
-		return s.Node.LastBackup.Load().Err == nil // after a failure, Run has its own pauses
+		return reported == nil // after a failure, Run has its own pauses
 	}
 	return !maps.Equal(names, s.names) || s.forgetChangedFiles(ctx, in)
 }

@@ -73,7 +73,7 @@ func Save(
 
 // DescribeFile reads the description of the backup at a path.
 func DescribeFile(ctx context.Context, path string) (backup.About, error) {
-	return readDescription(ctx, folder(""), path)
+	return readDescription(ctx, newFolder(""), path)
 }
 
 func readDescription(ctx context.Context, in store, name string) (a backup.About, err error) {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,9 @@ type Schedule struct {
 	Node *node.Node
 	Log  hclog.Logger
 
+	folder      *folder // nil for a bucket; it is kept, because it knows whether an operation is stuck
+	isOnNetwork bool    // the folder's last answer
+
 	names    map[string]bool      // of all backups in the store
 	known    []storedBackup       // of this cluster's history, when the store was read last
 	foreign  []storedBackup       // of another history: see separateForeign
@@ -38,7 +42,31 @@ type Schedule struct {
 // NewSchedule tells the node that it has a schedule. Call it before the node answers for its status.
 func NewSchedule(c config.Backup, n *node.Node, log hclog.Logger) *Schedule {
 	n.LastBackup.Store(&node.LastBackup{Unknown: true})
-	return &Schedule{Backup: c, Node: n, Log: log, verified: map[string]fileStamp{}}
+	s := &Schedule{Backup: c, Node: n, Log: log, verified: map[string]fileStamp{}}
+	if !strings.HasPrefix(c.To, s3Scheme) {
+		s.folder = newFolder(c.To)
+	}
+	return s
+}
+
+// openStore returns the folder, or opens the bucket with its current key.
+func (s *Schedule) openStore() (store, error) {
+	if s.folder != nil {
+		return s.folder, nil
+	}
+	return openStore(&s.Backup, s.To)
+}
+
+// isOnThisMachine is IsOnThisMachine for the schedule's store. While a folder hangs, its last answer counts.
+func (s *Schedule) isOnThisMachine(ctx context.Context) bool {
+	if s.folder == nil {
+		return false
+	}
+
+	if isOnNetwork, err := s.folder.isOnNetwork(ctx); err == nil {
+		s.isOnNetwork = isOnNetwork
+	}
+	return !s.isOnNetwork
 }
 
 // firstRetry is the pause after a failed try. It doubles with each failure, up to the usual pause.
@@ -73,7 +101,7 @@ func (s *Schedule) Run(ctx context.Context) {
 				s.Log.Warn("will try again", "error", err)
 				pause, retry = min(retry, usual), min(2*retry, usual)
 			}
-			s.publishStatus(present, err)
+			s.publishStatus(ctx, present, err)
 			next = time.Now().Add(pause + rand.N(pause))
 		}
 		select {
@@ -96,21 +124,21 @@ func (s *Schedule) describeCurrentState() (backup.About, error) {
 	}, err
 }
 
-func (s *Schedule) publishStatus(present backup.About, err error) {
+func (s *Schedule) publishStatus(ctx context.Context, present backup.About, err error) {
 	newest, _ := findNewestRestorable(s.known, present, time.Time{})
 	status := &node.LastBackup{Made: newest.Made, Err: err, Every: s.Every, IsUncompared: !s.hasCompared}
 	if len(s.foreign) > 0 {
 		status.Foreign = s.describeForeign()
 	}
 	if !newest.Made.IsZero() {
-		status.Receipt = node.NewBackupReceipt(newest, IsOnThisMachine(s.To))
+		status.Receipt = node.NewBackupReceipt(newest, s.isOnThisMachine(ctx))
 	}
 	s.Node.LastBackup.Store(status)
 }
 
 // backUpIfDue lists the backups. If one is due and the node is usable, it makes one, and deletes old ones.
 func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable bool) error {
-	in, err := openStore(&s.Backup, s.To)
+	in, err := s.openStore()
 	if err != nil {
 		return err
 	}
@@ -149,6 +177,9 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	}
 
 	damage := s.dropDamaged(ctx, in, present)
+	if errors.Is(damage, ErrFolderStalled) || ctx.Err() != nil {
+		return errors.Join(damage, trouble)
+	}
 	newest, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every))
 	if !due && damage == nil && !s.mustSupersedeForeign(newest) {
 		return trouble
@@ -161,7 +192,7 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 		s.Log.Error("replacing a damaged backup; check the storage", "error", damage)
 	}
 
-	s.publishStatus(present, cmp.Or(damage, s.Node.LastBackup.Load().Err)) // a large backup takes minutes
+	s.publishStatus(ctx, present, cmp.Or(damage, s.Node.LastBackup.Load().Err)) // a large backup takes minutes
 	made, err := s.createBackup(ctx, in, from)
 	if err != nil {
 		return errors.Join(err, trouble, damage)

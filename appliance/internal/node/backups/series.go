@@ -66,6 +66,8 @@ func readDescriptions(
 			all = append(all, storedBackup{name, a})
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
+		case errors.Is(err, ErrFolderStalled):
+			return nil, nil, fmt.Errorf("reading %s: %w", name, err)
 		case !isNotExist(err): // otherwise another node has just deleted it
 			unread = append(unread, unreadableFile{name, err})
 		}

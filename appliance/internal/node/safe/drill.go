@@ -173,7 +173,7 @@ func (s *Safe) ReportDrill(ctx context.Context, cluster *client.Client, d *Drill
 func (d *Drill) newResult(ctx context.Context, seen *wire.Cluster, failure error) machine.Drill {
 	result := machine.Drill{Number: seen.Recovery.Drills + 1, Seeds: d.Seeds, SeedsTried: d.SeedsTried}
 	if d.Files != nil {
-		result.Backup = *node.NewBackupReceipt(d.Files.Newest(), d.Files.IsOnThisMachine() && IsOnAnyNode(ctx, seen.Nodes))
+		result.Backup = *node.NewBackupReceipt(d.Files.Newest(), d.Files.IsOnThisMachine(ctx) && IsOnAnyNode(ctx, seen.Nodes))
 	}
 	if d.basis != nil {
 		result.Backup.Basis = *d.basis
