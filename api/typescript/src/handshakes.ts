@@ -1,6 +1,7 @@
 // A node's module signs each TLS handshake, so the client makes one at a time with each node.
 import type { ClientRequest } from "node:http";
 import type { Agent } from "node:https";
+import { listConnections } from "./reconnects.js";
 
 export class Handshakes {
   #underWay = new Map<string, Promise<void>>(); // by host:port; each resolves when its handshake is over
@@ -23,8 +24,7 @@ export class Handshakes {
 }
 
 function hasFreeConnection(agent: Agent, node: URL): boolean {
-  const prefix = `${node.hostname.replace(/^\[|\]$/g, "")}:${node.port || 443}:`;
-  return Object.entries(agent.freeSockets).some(([name, sockets]) => name.startsWith(prefix) && sockets?.length);
+  return listConnections(agent.freeSockets, node).length > 0;
 }
 
 function resolveUnlessAborted(promise: Promise<void>, signal: AbortSignal): Promise<void> {

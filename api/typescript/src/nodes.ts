@@ -10,6 +10,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { selfSigned } from "./certificate.js";
 import { Handshakes } from "./handshakes.js";
+import { ReconnectRule, retireConnections } from "./reconnects.js";
+import { resolverFor } from "./resolver.js";
 import { formatRootsHeader } from "./roots.js";
 
 export interface Options {
@@ -59,6 +61,7 @@ export class Nodes {
   #current = 0; // is asked as long as it answers
   #roots = ""; // the header Trusted-Roots, for the connections of the agent
   #handshakes = new Handshakes();
+  #reconnects: ReconnectRule[]; // for each of nodes
   #loaded?: { agent: Agent; files: string; at: number };
 
   // With own, that key is shown in the place of the folder's.
@@ -69,6 +72,7 @@ export class Nodes {
     if (options.timeout !== undefined && !(typeof options.timeout === "number" && options.timeout > 0)) {
       throw new TypeError("timeout must be a positive number of milliseconds");
     }
+    this.#reconnects = options.nodes.map(() => new ReconnectRule());
     this.#agent();
   }
 
@@ -95,12 +99,14 @@ export class Nodes {
         if (wait > 0 && tries > 1) searchParams.set("wait", `${Math.floor(left / 1000)}`);
         const time = Math.min(attemptTime + extra + left, end - Date.now());
         const answer = await this.#ask(`https://${nodes[at]}${pathname}${url.search}`, request, body, time, () => (reached = true));
+        if (answer.ok) this.#reconnects[at].recordSuccess(request.method, pathname);
         if (answer.status < 500) {
           this.#current = at;
           return answer;
         }
         const problem = (await answer.json()) as { type?: string; title?: string; effect?: string };
         overloaded ||= answer.headers.has("Module-Wait") && `${problem.type}`.endsWith(":overloaded");
+        if (`${problem.type}`.endsWith(":unavailable")) this.#reconnectIfDue(at);
         reached = problem.effect !== "none";
         failure = new Error(`${nodes[at]}: ${problem.title}`, { cause: problem });
       } catch (error) {
@@ -122,18 +128,30 @@ export class Nodes {
     }
   }
 
+  // reconnectIfDue records that a node has answered `unavailable`, and drops its connections if that has lasted.
+  #reconnectIfDue(at: number): void {
+    if (this.#reconnects[at].recordUnavailable(performance.now())) {
+      retireConnections(this.#agent(), new URL(`https://${this.options.nodes[at]}`));
+    }
+  }
+
   // ask sends a request to one node. It calls reached as soon as the node may have read it.
   async #ask(url: string, request: Request, body: Buffer, time: number, reached: () => void): Promise<Response> {
     const { method, headers, signal } = request;
     const agent = this.#agent();
     const node = new URL(url), late = new AbortController();
+    const resolver = resolverFor(node.host);
     const timer = setTimeout(() => late.abort(new Error(`${node.host} did not answer in time`)), time);
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         const begin = () => {
-          const sent = https(url, { method, headers: { ...Object.fromEntries(headers), "trusted-roots": this.#roots }, agent, signal });
+          const allHeaders = { ...Object.fromEntries(headers), "trusted-roots": this.#roots };
+          const sent = https(url, { method, headers: allHeaders, agent, signal, lookup: resolver.lookup });
           late.signal.addEventListener("abort", () => sent.destroy(late.signal.reason));
-          sent.on("socket", (socket) => (socket.connecting ? socket.once("secureConnect", reached) : reached()));
+          sent.on("socket", (socket) => {
+            if (!socket.connecting) return reached();
+            socket.once("secureConnect", reached).once("secureConnect", () => resolver.recordWorking(socket.remoteAddress));
+          });
           return sent.on("response", resolve).on("error", reject).end(body);
         };
         this.#handshakes.send(node, agent, late.signal, begin).catch(reject);
