@@ -32,7 +32,7 @@ var fileOpeners = map[string]struct {
 	"api/siem/forwarder.go":                                 {1, ownFile},
 	"api/siem/sink.go":                                      {1, ownFile},
 	"appliance/internal/auditreport/names.go":               {1, "a names file is too large to read at once; it is decoded as a stream"},
-	"appliance/internal/node/backups/store.go":              {1, notText},
+	"appliance/internal/node/backups/folder.go":             {1, notText},
 	"appliance/internal/node/bootstrap/join.go":             {1, ownFile},
 	"appliance/internal/admin/bulk/fileimport_input.go":     {2, isReader},
 	"appliance/internal/admin/bulk/journal.go":              {2, ownFile},
