@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"layeh.com/radius"
@@ -101,4 +102,38 @@ func TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness(t *testing.T) {
 	if answer := <-answers; answer != nil {
 		t.Errorf("with a wrong base_dn, Status-Server gets %v", answer.Code)
 	}
+}
+
+func TestCheckAndMetricsNameASlowServer(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, site.Config{Company: true})
+	relay := rig.StartRelay(t, strings.TrimPrefix(s.Directory.LDAPS, "ldaps://"))
+	relay.SetDelay(550 * time.Millisecond)
+	monitor := rig.FreeAddress(t)
+	s.RADIUSAddress = rig.FreeAddress(t)
+	table := strings.Replace(s.LDAPTable(), `urls = [`, `urls = ["ldaps://`+relay.Address+`", `, 1)
+	const gateway = "[[clients]]\nnetwork = '127.0.0.1/32'\nsecret_file = 'secret'\nservice = 'vpn'\naccepts = ['challenge']"
+	s.StartConnector(connect.RADIUS, "verifier",
+		fmt.Sprintf("listen = %q\nmetrics_listen = %q\n%s%s", s.RADIUSAddress, monitor, table, gateway))
+	awaitMetric := func(line string) {
+		t.Helper()
+		rig.Eventually(t, func(ctx context.Context) error {
+			page, err := rig.Get(ctx, "http://"+monitor+"/metrics")
+			if err == nil && !strings.Contains(page, line) {
+				err = fmt.Errorf("want %q in:\n%s", line, page)
+			}
+			return err
+		})
+	}
+
+	if _, err := s.CheckConnector(connect.RADIUS); !strings.Contains(fmt.Sprint(err), relay.Address+": too slow") {
+		t.Errorf("check says: %v", err)
+	}
+	awaitMetric(`server_up{connector="radius",server="1"} 0`)
+	awaitMetric(`{check="directory",connector="radius"} 1`)
+
+	relay.SetDelay(0)
+	awaitMetric(`server_up{connector="radius",server="1"} 1`)
+	_, err := s.CheckConnector(connect.RADIUS)
+	rig.Check(t, err)
 }
