@@ -1,7 +1,7 @@
 // Package portal serves the pages on which people enrol, answer with a second factor, and look after their credentials.
 //
 // It stores nothing. Half-finished flows are sealed into cookies and forms, with a secret that all portals share. The cluster holds
-// the sessions (session_key.go), logs each token (grant.go), and spends whatever may be used only once.
+// the sessions (session_key.go), logs each token (sso_grant.go), and spends whatever may be used only once.
 //
 // A link has its token after #, which browsers send to no server. Opening it changes nothing, so mail scanners do no harm. Every wrong
 // link gets the same page, whether or not its account exists, and so does a wrong password for a recovery.
@@ -11,28 +11,28 @@
 // calls in the other direction are callbacks: see flows.setCallbacks and stepCallbacks.
 //
 //	site               site.go              pages, flash messages, languages, seals, tickets, the policy
-//	keptPages          kept_page.go         an address for the answer to each form; a part of site
-//	people             owner.go             passwords and owners, by the directory
-//	detours            detour.go            the OpenID request that waits while its person is elsewhere
+//	keptPages          site_kept_page.go         an address for the answer to each form; a part of site
+//	people             session_owner.go             passwords and owners, by the directory
+//	detours            session_detour.go            the OpenID request that waits while its person is elsewhere
 //	sessions           session.go           the session of "my account"
-//	openSignIns        open_signins.go      the sign-ins that a browser can go on with
+//	openSignIns        step_open_signins.go      the sign-ins that a browser can go on with
 //	secondFactor       step.go              the step that asks for a code, a passkey or a device
-//	deviceSetup        device_setup.go      the device's app, and the way to it
-//	phoneNumbers       phone_number.go      checks of phone numbers
-//	protection         protection.go        turning two-factor protection on and off
-//	oidcRequests       oidc_request.go      answers to OpenID requests in a browser
+//	deviceSetup        enrol_device.go      the device's app, and the way to it
+//	phoneNumbers       enrol_phone_number.go      checks of phone numbers
+//	protection         enrol_protection.go        turning two-factor protection on and off
+//	oidcRequests       sso_request.go      answers to OpenID requests in a browser
 //	enrolmentFlow      enrol.go             invitations, first credentials, new passkeys, backup codes
-//	ssoSessions        sso_session.go       the sessions of single sign-on
-//	logoutFlow         logout.go            ending sessions
+//	ssoSessions        session_sso.go       the sessions of single sign-on
+//	logoutFlow         sso_logout.go            ending sessions
 //	myAccount          account.go           the first page and its changes
 //	singleSignOn       sso.go               sign-in for ordinary OpenID clients
 //	expiredPasswords   password_expired.go  changing an expired password
 //	recoveryFlow       recovery.go          recovering an account
 //	passwordResetFlow  password_reset.go    setting a password with a device
-//	vetoFlow           veto.go              stopping a change that waits
-//	tokenEndpoints     provider.go          discovery, keys, pushed requests, tokens, userinfo
-//	promptFlow         prompt.go            the authorisation endpoint and its second factor
-//	notices            notices.go           mail about the cluster's notices
+//	vetoFlow           recovery_veto.go              stopping a change that waits
+//	tokenEndpoints     sso_provider.go          discovery, keys, pushed requests, tokens, userinfo
+//	promptFlow         sso_prompt.go            the authorisation endpoint and its second factor
+//	notices            recovery_notices.go           mail about the cluster's notices
 //
 // It may import the groups people and base, and reaches the cluster only through its API.
 package portal
