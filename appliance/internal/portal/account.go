@@ -41,9 +41,6 @@ type accountChange struct {
 	steppedUp bool       // this request has proved a second factor
 }
 
-// maxProofAge is how long a code counts for changes. The tenant's policy can demand less.
-const maxProofAge = 5 * time.Minute
-
 // needsFreshProof says whether a change opens a way into the account, or can take the owner's away for good. Suspending
 // needs no code, because the phone may be gone. But a temporary pass only signs in, and can suspend nothing but itself.
 // Single sign-on changes nothing by itself. "Report lost" has its own rules: see chooseLossResponse.

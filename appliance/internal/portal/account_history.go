@@ -86,10 +86,3 @@ func findOpenWarning(a *wire.Account) *wire.Warning {
 	}
 	return &a.Warnings[0]
 }
-
-// followsPassword reports whether the user has just passed the first factor, at the portal or at an OpenID client.
-// A step-up needs only a session cookie, so its wrong codes say nothing about the password.
-func (s step) followsPassword() bool {
-	isInSSOSession := s.For == "prompt" && requestOfStep(s).Session.ID != ""
-	return !s.Change && !isInSSOSession
-}

@@ -221,3 +221,10 @@ func (p *myAccount) describeQuestion(r *http.Request, c accountChange, question 
 	}
 	return data
 }
+
+// keepRefusedNumber lets "my account" show the number of a refused change again, so that the person can correct it.
+func (p *phoneNumbers) keepRefusedNumber(w http.ResponseWriter, c accountChange) {
+	if number := c.form.Get("number"); c.form.Get("do") == "add-phone" && len(number) <= maxRefusedNumber {
+		p.setCookie(w, refusedNumberCookie, p.seal(refusedNumberCookie, time.Now().Add(time.Minute), number), 0)
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/directory"
 )
 
 func (p *myAccount) addSessionRoutes() {
@@ -105,7 +104,19 @@ func (p *myAccount) showAccountOrAddDevice(w http.ResponseWriter, r *http.Reques
 	p.handleAccountChange(w, r, accountChange{session: s, account: a, form: url.Values{"do": {"add-this-device"}}})
 }
 
-// isSpellingOf reports whether a tenant that folds names could take a name for that of an account.
-func isSpellingOf(name string, a *wire.Account) bool {
-	return directory.FoldName(name) == directory.FoldName(a.Account)
+// resumeNewcomerSignIn asks a newcomer for the factor that they have just enrolled, if that has given no proof
+// in this browser, as with a trusted device. It asks once.
+func (p *myAccount) resumeNewcomerSignIn(w http.ResponseWriter, r *http.Request) (answered bool) {
+	n, ok := p.sessions.readNewcomer(w, r)
+	if !ok {
+		return false
+	}
+	a, err := p.Cluster.GetAccount(r.Context(), n.Account)
+	if err != nil || !n.isFor(a) || isNewcomer(a) {
+		return false
+	}
+
+	p.sessions.forgetNewcomer(w, r)
+	p.secondFactor.beginStep(w, r, step{For: "account", Account: n.Account, Name: n.Person.Login, Person: n.Person})
+	return true
 }

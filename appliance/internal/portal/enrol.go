@@ -47,9 +47,6 @@ type enrolment struct {
 	ShownIn             sessionRef `json:",omitzero"`
 }
 
-// enrolmentLifetime is how long an enrolment waits for its first code. It leaves time to install an app.
-const enrolmentLifetime = time.Hour
-
 var usedInvitationPage = notePage("note.invitation-used")
 
 // firstProofStep asks for the first proof of a new credential.
@@ -318,17 +315,6 @@ func (p *enrolmentFlow) finishEnrolment(w http.ResponseWriter, r *http.Request, 
 		}
 	}
 	p.redirectToIssuedCodes(w, r, issued)
-}
-
-func hasBackupCodes(k wire.Credential) bool {
-	return k.Kind == wire.KindBackupCodes && k.State == wire.StateActive && isFactor(k)
-}
-
-func findCredential(a *wire.Account, id string) *wire.Credential {
-	if i := slices.IndexFunc(a.Credentials, func(k wire.Credential) bool { return k.ID == id }); i >= 0 {
-		return &a.Credentials[i]
-	}
-	return nil
 }
 
 // findLastAddition returns when the account's newest credential of a kind was added; zero if it has none.

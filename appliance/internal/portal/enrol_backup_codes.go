@@ -23,12 +23,6 @@ type issuedCodes struct {
 	ShownIn        sessionRef  `json:",omitzero"`
 }
 
-const (
-	issuedCodesCookie = "codes"
-	issuedCodesLife   = 15 * time.Minute
-	issuedCodesPath   = "/backup-codes"
-)
-
 func (c issuedCodes) isValidFor(a *wire.Account) bool {
 	if c.Enrolled != "" {
 		return c.Record.isValidFor(a)

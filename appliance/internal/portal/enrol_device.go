@@ -4,14 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
@@ -41,25 +40,6 @@ type devicePass struct {
 	proofRecord
 }
 
-func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.App {
-	return deviceapp.New(deviceapp.Config{
-		Settings: c.DeviceApp, Company: c.Company, Help: c.Help, Texts: c.Texts, IsHTTPS: setup.isHTTPS, CanSignIn: c.Directory != nil,
-		Cluster: c.Cluster, Watcher: c.Watcher, Push: c.Push, Log: c.Log,
-		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
-		MarkBrowser: steps.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
-		CanChangePassword: c.ChangeExpiredPasswords,
-		AdmitInvitation: func(ctx context.Context, account string, token wire.Secret) (wire.Secret, error) {
-			return steps.rules.admitDeviceInvitation(ctx, account, token) // the rules are built later
-		},
-		DescribeOutlook: func(r *http.Request, account string) []string {
-			return steps.rules.describeAfterEnrolment(r, account)
-		},
-		ChargeAttempt: func(r *http.Request) (func(), bool) {
-			return setup.guard.ChargeLink(r, "invitation")
-		},
-	})
-}
-
 func (p *deviceSetup) addDeviceAppRoutes() {
 	addRedrawer(p.site, "device-setup", p.redrawDeviceSetup)
 	p.mux.Handle(deviceapp.Path, p.app)
@@ -82,35 +62,6 @@ func (p *deviceSetup) isComingFromApp(r *http.Request) bool {
 
 // isPhone guesses from the User-Agent whether the browser is on a phone, which needs no QR code to open the app.
 func isPhone(r *http.Request) bool { return strings.Contains(r.UserAgent(), "Mobile") }
-
-// addsDevice reports whether the change leads to the app: in this browser, or by a QR code.
-func (c accountChange) addsDevice() bool {
-	return c.form.Get("do") == "add-device" || c.form.Get("do") == "add-this-device"
-}
-
-// leavesOnlyWebApps reports that after a removal, an erased storage of a browser could lock the owner out.
-func (c accountChange) leavesOnlyWebApps() bool {
-	removed := findCredential(c.account, c.form.Get("id"))
-	others := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return k.ID == removed.ID })
-	return deviceapp.IsLastingFactor(*removed) && !slices.ContainsFunc(others, deviceapp.IsLastingFactor)
-}
-
-// handOverToDevice answers a change that addsDevice. The session's proof must be fresh.
-func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c accountChange) {
-	if c.account.Protection.KeysOnly {
-		p.redirectHome(w, r, errorFlash("problem.keys-only"))
-		return
-	}
-	now := time.Now()
-	contents := devicePass{c.StepUp, now.UnixMilli(), c.Person.Password, c.proofRecord}
-	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), contents)
-	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
-	page := deviceSetupPage{
-		Login: c.Name, Link: link.URL(""), Account: c.Account, LastAddition: findLastAddition(c.account, wire.KindDevice), Until: now.Add(passLife),
-		Provers: slices.Collect(maps.Keys(c.proofRecord.By)),
-	}
-	p.showDeviceSetup(w, r, page, c.form.Get("do") == "add-this-device")
-}
 
 func devicePassPurpose(account string) string { return "device pass\x00" + account }
 
@@ -200,4 +151,15 @@ func (p *deviceSetup) findLoginForDevice(ctx context.Context, account string) (l
 		return "", deviceapp.ErrNoOwner
 	}
 	return login, err
+}
+
+// describeDeviceWaits says where the trusted device that a page adds won't work at first.
+func (p *accessRules) describeDeviceWaits(r *http.Request, page deviceSetupPage) []string {
+	if len(page.Provers) == 0 { // an invited device doesn't wait
+		return nil
+	}
+
+	waits := p.gate.ForecastDeviceWaits(r.Context(), p.gateways, page.Account, page.Provers)
+	p.setShownNames(waits)
+	return letters.DescribeWaits(p.languageOf(r), waits)
 }

@@ -30,6 +30,11 @@ type passkeyCreation struct {
 	Name            string    // as it was in the form
 }
 
+var (
+	passkeyIsSetUpPage = notePage("note.passkey-set-up")
+	creationOverPage   = notePage("note.creation-over")
+)
+
 // beginPasskeyCreation shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
 // c says whose passkey it is, and what allows it.
 func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation) error {
@@ -62,8 +67,6 @@ func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Requ
 	p.showPasskeyCreation(w, r, c, flash{})
 	return nil
 }
-
-func isActivePasskey(k wire.Credential) bool { return k.Passkey != nil && k.State == wire.StateActive }
 
 func (p *enrolmentFlow) showPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, said flash) {
 	flow := p.seal(p.bindToBrowser(w, r, "creation"), c.Until, c)

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/nyaruka/phonenumbers"
@@ -67,13 +66,6 @@ const (
 	refusedNumberCookie = "refused-number"
 	maxRefusedNumber    = 128 // bytes; the field takes 32 characters
 )
-
-// keepRefusedNumber lets "my account" show the number of a refused change again, so that the person can correct it.
-func (p *phoneNumbers) keepRefusedNumber(w http.ResponseWriter, c accountChange) {
-	if number := c.form.Get("number"); c.form.Get("do") == "add-phone" && len(number) <= maxRefusedNumber {
-		p.setCookie(w, refusedNumberCookie, p.seal(refusedNumberCookie, time.Now().Add(time.Minute), number), 0)
-	}
-}
 
 // takeRefusedNumber returns what keepRefusedNumber has left in a cookie, and deletes the cookie.
 func (p *phoneNumbers) takeRefusedNumber(w http.ResponseWriter, r *http.Request) (number string) {

@@ -79,10 +79,6 @@ func findDeviceForProtection(a *wire.Account) string {
 	return ""
 }
 
-func isWorkingDevice(k wire.Credential) bool {
-	return k.Device != nil && k.State == wire.StateActive && k.Device.ShowsCodes
-}
-
 // showProtectionIsOn confirms that protection is on.
 // It shows the link that turns it off only if the portal doesn't email it.
 func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, in sessionRef, issued *wire.Issued) {

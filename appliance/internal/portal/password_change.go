@@ -19,23 +19,11 @@ type passwordChange struct {
 	expiredPasswords *expiredPasswords
 }
 
-const (
-	// newPasswordPath is the address to which "my account", the app and mails link.
-	newPasswordPath = "/new-password"
-	// doNewPassword is the accountChange that leads there after a sign-in or a step-up.
-	doNewPassword = "new-password"
-)
-
 func (p *passwordChange) addPasswordChangeRoutes() {
 	if p.offersNewPassword {
 		p.mux.HandleFunc("GET "+newPasswordPath, p.sessions.requireSession(p.openForm))
 		p.handleForm(newPasswordPath, p.sessions.requireSession(p.handleNewPassword))
 	}
-}
-
-// wantsNewPassword reports whether somebody signs in because they have followed a link to newPasswordPath.
-func wantsNewPassword(r *http.Request) bool {
-	return r.URL.Path == newPasswordPath || r.PostForm.Get("do") == doNewPassword
 }
 
 func newPasswordChange(s session, a *wire.Account) accountChange {

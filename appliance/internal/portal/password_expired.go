@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -34,27 +33,11 @@ type passwordRenewal struct {
 }
 
 const (
-	renewalPurpose  = "password renewal" // of the step, and of the sealed form
 	renewalPath     = "/password"
 	renewalLifetime = 15 * time.Minute
 )
 
-// expiredPasswordTexts say what to do if the portal doesn't change passwords.
-var expiredPasswordTexts = map[directory.Refusal]string{
-	directory.ErrPasswordExpired:    "password.expired",
-	directory.ErrPasswordMustChange: "password.must-change",
-}
-
 var renewalOverPage = notePage("note.renewal-over")
-
-// explainNoFactor returns the page for a step whose person has no second factor. It also tells of an expired password.
-func (s step) explainNoFactor() messagePage {
-	page := noFactorPage
-	if s.For == renewalPurpose {
-		page.Body = slices.Concat(errorFlash("new-password.needs-factor").Sentences, page.Body)
-	}
-	return page
-}
 
 func (p *expiredPasswords) addRenewalRoutes() {
 	if !p.ChangeExpiredPasswords {
@@ -65,15 +48,6 @@ func (p *expiredPasswords) addRenewalRoutes() {
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.leaveRenewal(w, r, s.Carry, ssoPasswordPage{}) },
 	}
 	p.handleForm(renewalPath, p.handleRenewalForm)
-}
-
-// newRenewalStep asks for the second factor. A trusted browser isn't enough: an old password is the likeliest to have leaked.
-// The step has no Service, so it is logged for "My account". The application gets its own row if it gets a token.
-func newRenewalStep(person directory.Person, account string) step {
-	return step{
-		For: renewalPurpose, Account: account, Name: person.Login, Person: newPersonRef(person), Fresh: true,
-		Notice: "new-password.notice",
-	}
 }
 
 // leaveRenewal goes back to the page that has asked for the password. carry is that of the renewal's step.

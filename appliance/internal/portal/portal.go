@@ -1,13 +1,11 @@
 package portal
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -58,11 +56,7 @@ type Config struct {
 	Log     hclog.Logger
 }
 
-const (
-	maxLogo = 256 << 10
-	// callTimeout bounds the calls of one page. An election takes less.
-	callTimeout = 15 * time.Second
-)
+const maxLogo = 256 << 10
 
 func (c Config) sender() letters.Sender {
 	return letters.Sender{URL: c.URL, Company: c.Company, Help: c.Help, Texts: c.Texts}
@@ -78,16 +72,6 @@ func (c Config) Problems() []error {
 		problems = append(problems, fmt.Errorf("strip_domains: %w", err))
 	}
 	return problems
-}
-
-func detectImageType(image []byte) string {
-	if media := http.DetectContentType(image); strings.HasPrefix(media, "image/") {
-		return media
-	}
-	if bytes.Contains(image, []byte("<svg")) {
-		return "image/svg+xml"
-	}
-	return ""
 }
 
 // Portal serves the pages. A request's RemoteAddr must be that of the person.
@@ -158,4 +142,8 @@ func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	web.Harden(p.site.mux).ServeHTTP(w, r)
+}
+
+func (c Config) chooseLanguage(preferenceLists ...string) texts.Language {
+	return c.sender().ChooseLanguage(preferenceLists...)
 }

@@ -6,8 +6,6 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
-var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: access.WebMethods}
-
 // ListApplications describes all that people sign in to at this portal.
 func (c Config) ListApplications() []access.Application {
 	applications := []access.Application{myAccountApplication}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -126,8 +125,4 @@ func (p *recoveryFlow) finishRecovery(ctx context.Context, call deviceapp.Call, 
 	p.Log.Info("recovery completed", "account", p.people.findLogin(ctx, pass.Account), "entry", answer.Entry, "address", clientAddress(call.Request))
 	p.setCookie(call.Writer, recoveryCookie, "", 0)
 	return p.app.CompleteEnrolment(ctx, call, answer.Issued.Binding), nil
-}
-
-func refuseUntil(problem string, at time.Time) error {
-	return &deviceapp.Refusal{Name: problem, Values: map[string]string{"time": at.Add(time.Minute).Format(time.RFC3339)}}
 }

@@ -42,10 +42,6 @@ type session struct {
 	isBorrowed bool // see borrowSSOSession
 }
 
-// sessionRef names the cluster's session in which a secret was shown. Once that has ended, the secret isn't shown again. The zero value
-// never ends.
-type sessionRef struct{ Account, ID string }
-
 func (s session) ref() sessionRef { return sessionRef{Account: s.Account, ID: s.ID} }
 
 // hasSessionEnded reports whether the session in which a secret was shown is over. It is false while the cluster or the
@@ -63,11 +59,7 @@ func (p *sessions) hasSessionEnded(w http.ResponseWriter, r *http.Request, ref s
 	return err == nil && a == nil
 }
 
-const (
-	sessionCookie   = "session"
-	sessionLifetime = 30 * time.Minute
-	flashCookie     = "said" // has the message for the page after a redirect
-)
+const sessionLifetime = 30 * time.Minute
 
 func (p *sessions) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
 	ok = p.unseal(p.bindToBrowser(w, r, sessionCookie), p.readCookie(r, sessionCookie), &s)
@@ -199,3 +191,8 @@ func (p *sessions) leaveToStart(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *sessions) forgetIssuedCodes(w http.ResponseWriter) { p.setCookie(w, issuedCodesCookie, "", 0) }
+
+// isSpellingOf reports whether a tenant that folds names could take a name for that of an account.
+func isSpellingOf(name string, a *wire.Account) bool {
+	return directory.FoldName(name) == directory.FoldName(a.Account)
+}

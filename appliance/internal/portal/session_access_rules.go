@@ -10,7 +10,6 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
-	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // accessRules applies the tenant's rules and a client's allowed_groups: before a second factor is asked for, to each page of
@@ -24,12 +23,7 @@ type accessRules struct {
 	gateways     []access.Gateway
 }
 
-func newAccessRules(c Config, f *flows) *accessRules {
-	gate := &access.Gate{Cluster: c.Cluster, Directory: c.Directory, StripDomains: c.StripDomains}
-	return &accessRules{
-		site: f.site, secondFactor: f.secondFactor, gate: gate, applications: c.ListApplications(), gateways: c.Gateways,
-	}
-}
+var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: access.WebMethods}
 
 // entrant is somebody who wants into an application.
 type entrant struct {
@@ -39,15 +33,6 @@ type entrant struct {
 	address netip.Addr
 
 	changesAccount bool // as in access.Request
-}
-
-func newEntrant(r *http.Request, s step, a *wire.Account) entrant {
-	e := entrant{account: a, person: s.Person, address: access.AddressOf(r.Context())}
-	e.changesAccount = s.For == renewalPurpose
-	if s.For != "account" {
-		e.client = requestOfStep(s).Client
-	}
-	return e
 }
 
 // findApplication returns the application of an OpenID client, or "my account" for an empty id.
@@ -130,84 +115,6 @@ func findRuleAgainstSession(d access.Decision, a *wire.Account, held *wire.Sessi
 	return cmp.Or(d.FindRuleAgainst(ruleMethods[held.Method]), d.FindRuleAgainstOrigin(k))
 }
 
-// requireAdmission refuses a step that no second factor would help. Unless ok, it has answered.
-func (p *accessRules) requireAdmission(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (_ access.Decision, ok bool) {
-	return p.admitEntrant(w, r, s, newEntrant(r, s, a))
-}
-
-// newEnroller is newEntrant for somebody whose password is to get them a first factor, or an invitation.
-func newEnroller(r *http.Request, s step, a *wire.Account) entrant {
-	e := newEntrant(r, s, a)
-	e.changesAccount = true
-	return e
-}
-
-// admitEntrant is requireAdmission for any entrant of a step.
-func (p *accessRules) admitEntrant(
-	w http.ResponseWriter, r *http.Request, s step, e entrant,
-) (_ access.Decision, ok bool) {
-	d, err := p.decide(r.Context(), e)
-	switch {
-	case err != nil:
-		p.secondFactor.failStep(w, r, s, "applying the access rules", err)
-	case d.Cause != access.NotRefused:
-		p.refuseEntrant(w, r, s, d)
-	}
-	return d, err == nil && d.Cause == access.NotRefused
-}
-
-func (p *accessRules) refuseEntrant(w http.ResponseWriter, r *http.Request, s step, d access.Decision) {
-	p.logRefusal(r, s, d)
-	if newEntrant(r, s, nil).client != "" {
-		s.For = notAdmittedStep
-	}
-	page := notePage("note.not-admitted")
-	switch d.Cause {
-	case access.DeniedByRule:
-		page = notePage("note.denied-by-rule", "rule", d.Rule)
-		if d.IsOfAccountChange {
-			page = notePage("note.denied-change", "rule", d.Rule)
-		}
-	case access.BrokenGroup:
-		page = notePage("note.broken-group")
-	}
-	p.secondFactor.refuseStep(w, r, s, http.StatusForbidden, page)
-}
-
-// logRefusal writes a refusal to the portal's log and to the cluster's. If a rule denies the sign-in, it asks the cluster
-// for one, which refuses it too.
-func (p *accessRules) logRefusal(r *http.Request, s step, d access.Decision) {
-	application := cmp.Or(newEntrant(r, s, nil).client, wire.MyAccount)
-	p.Log.Info("refused", "login", cmp.Or(s.Person.Login, s.Login), "client", application, "reason", d.Reason, "address", clientAddress(r))
-	if reason := d.ReasonToLog(); reason != "" {
-		p.reportRefusal(r, s, reason)
-	} else if s.Account != "" {
-		q := p.secondFactor.describeSignIn(r)
-		q.Service = p.nameRefusedService(r, s)
-		_, _ = p.Cluster.BeginSignIn(d.AddTo(r.Context()), s.Account, q)
-	}
-}
-
-// applyToStep takes the methods from a step that rules refuse, and returns the request with which the cluster enforces them. Unless ok,
-// it has answered. The steps of an enrolment open nothing by themselves: their sessions meet the rules when they are used.
-func (p *accessRules) applyToStep(w http.ResponseWriter, r *http.Request, s *step, a *wire.Account) (_ *http.Request, ok bool) {
-	if s.For == firstProofStep || s.For == nextPasskeyStep {
-		return r, true
-	}
-	d, ok := p.requireAdmission(w, r, *s, a)
-	if !ok {
-		return r, false
-	}
-	for _, method := range []string{methodPasskey, methodNewPasskey, methodOTP, methodText, methodCall, methodBackup, methodBrowser} {
-		if d.FindRuleAgainst(ruleMethods[method]) != "" && s.isMethodAllowed(method) {
-			s.Refused = append(slices.Clip(s.Refused), method)
-		}
-	}
-	s.Fresh = s.Fresh || d.FindRuleAgainst(wire.MethodBrowser) != ""
-	s.NoCodes = s.NoCodes || s.Fresh && len(d.KeepAllowed(access.CodeMethods)) == 0
-	return r.WithContext(d.AddTo(r.Context())), true
-}
-
 // takesDetourProof reports whether the rules accept a detour's proof for its application.
 // It is false if the directory doesn't answer.
 func (p *accessRules) takesDetourProof(r *http.Request, from detour, a *wire.Account) bool {
@@ -220,59 +127,4 @@ func (p *accessRules) takesDetourProof(r *http.Request, from detour, a *wire.Acc
 func (p *accessRules) takesAccountSession(ctx context.Context, s *session, a *wire.Account) (bool, error) {
 	d, err := p.decide(ctx, entrant{account: a, person: s.Person, address: access.AddressOf(ctx)})
 	return err == nil && d.Cause == access.NotRefused && meetsRules(d, a, a.FindSession(s.keyID)), err
-}
-
-// requireTokenAllowed applies the rules again before a person goes back to their application. The rules, the groups or
-// the address may have changed while the page was open, and the token endpoint can tell only the application.
-// Unless ok, it has answered.
-func (p *accessRules) requireTokenAllowed(
-	w http.ResponseWriter, r *http.Request, s step, a *wire.Account, by proof,
-) (ok bool) {
-	d, ok := p.requireAdmission(w, r, s, a)
-	if !ok {
-		return false
-	}
-
-	rule := findRuleAgainstSession(d, a, &wire.Session{Method: by.Method, Credential: by.Credential})
-	if rule != "" {
-		p.Log.Info("refused", "login", s.Person.Login, "client", requestOfStep(s).Client, "rule", rule, "method", by.Method)
-		p.reportRefusal(r, s, wire.RefusalNoMethod)
-		s.For = notAdmittedStep
-		p.secondFactor.refuseStep(w, r, s, http.StatusForbidden, notePage("note.method-by-rule", "rule", rule))
-	}
-	return rule == ""
-}
-
-// checkGrant decides anew for each token and for userinfo, by the address of the browser that has got the code.
-func (p *accessRules) checkGrant(ctx context.Context, g *authorisationCode, person directory.Person, a *wire.Account) *oidc.Error {
-	e := entrant{client: g.Client, account: a, person: g.Person, address: g.Address}
-	e.person.entry = &person
-	var err error
-	g.rules, err = p.decide(ctx, e)
-	g.refusingRule = cmp.Or(g.rules.Rule, findRuleAgainstSession(g.rules, a, a.FindSession(g.KeyID)))
-
-	switch {
-	case err != nil:
-		p.Log.Error("applying the access rules", "error", err)
-		return &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
-	case g.Method == wire.Waived && (g.KeyID == "" || !p.findApplication(g.Client).CanWaive):
-		return errClientChanged
-	case g.rules.Cause != access.NotRefused || g.isRefusedByRule():
-		return g.explainRefusal()
-	}
-	return nil
-}
-
-func (g *authorisationCode) isRefusedByRule() bool {
-	return g.rules.Cause == access.DeniedByRule || g.rules.FindRuleAgainst(cmp.Or(ruleMethods[g.Method], g.Method)) != ""
-}
-
-// explainRefusal is the error for a grant that groups or rules refuse. It names the rule, because many applications
-// show the description to the person.
-func (g *authorisationCode) explainRefusal() *oidc.Error {
-	description := errNotAdmitted.Description
-	if g.refusingRule != "" {
-		description = "the access rule " + g.refusingRule + " refuses this sign-in: sign in again, or ask for help"
-	}
-	return &oidc.Error{Code: oidc.InvalidGrant, Description: description}
 }

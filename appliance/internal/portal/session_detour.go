@@ -92,12 +92,3 @@ func (p *detours) addProofToDetour(w http.ResponseWriter, r *http.Request, a *wi
 		p.storeDetour(w, r, d)
 	}
 }
-
-// offersAccountAtPrompt reports whether a step is that of a client with allow_my_account.
-func (p *detours) offersAccountAtPrompt(s step) bool {
-	if s.For != "prompt" {
-		return false
-	}
-	c := p.OIDC.FindClient(requestOfStep(s).Client)
-	return c != nil && c.AllowMyAccount
-}

@@ -17,6 +17,9 @@ type newcomerSignIn struct {
 
 const newcomerCookie = "newcomer"
 
+// enrolmentLifetime is how long an enrolment waits for its first code. It leaves time to install an app.
+const enrolmentLifetime = time.Hour
+
 func (n newcomerSignIn) isFor(a *wire.Account) bool {
 	return n.Account == a.Account && n.CreatedAt.Equal(a.CreatedAt)
 }
@@ -51,21 +54,4 @@ func (p *sessions) findSessionForFirstProof(w http.ResponseWriter, r *http.Reque
 		return session{}, false
 	}
 	return session{Account: a.Account, Name: n.Person.Login, Person: n.Person, Until: time.Now().Add(sessionLifetime)}, true
-}
-
-// resumeNewcomerSignIn asks a newcomer for the factor that they have just enrolled, if that has given no proof
-// in this browser, as with a trusted device. It asks once.
-func (p *myAccount) resumeNewcomerSignIn(w http.ResponseWriter, r *http.Request) (answered bool) {
-	n, ok := p.sessions.readNewcomer(w, r)
-	if !ok {
-		return false
-	}
-	a, err := p.Cluster.GetAccount(r.Context(), n.Account)
-	if err != nil || !n.isFor(a) || isNewcomer(a) {
-		return false
-	}
-
-	p.sessions.forgetNewcomer(w, r)
-	p.secondFactor.beginStep(w, r, step{For: "account", Account: n.Account, Name: n.Person.Login, Person: n.Person})
-	return true
 }

@@ -28,17 +28,6 @@ func (p *accessRules) setShownNames(waits []access.Wait) {
 	}
 }
 
-// describeDeviceWaits says where the trusted device that a page adds won't work at first.
-func (p *accessRules) describeDeviceWaits(r *http.Request, page deviceSetupPage) []string {
-	if len(page.Provers) == 0 { // an invited device doesn't wait
-		return nil
-	}
-
-	waits := p.gate.ForecastDeviceWaits(r.Context(), p.gateways, page.Account, page.Provers)
-	p.setShownNames(waits)
-	return letters.DescribeWaits(p.languageOf(r), waits)
-}
-
 // readOutlookAfterEnrolment is readOutlook, and also checks whether the user needs a new password.
 // They may not know yet, because an invitation works without one.
 func (p *accessRules) readOutlookAfterEnrolment(ctx context.Context, account string) access.Outlook {

@@ -48,3 +48,21 @@ func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name stri
 	}
 	return person, flash{}, http.StatusOK
 }
+
+// expiredPasswordTexts say what to do if the portal doesn't change passwords.
+var expiredPasswordTexts = map[directory.Refusal]string{
+	directory.ErrPasswordExpired:    "password.expired",
+	directory.ErrPasswordMustChange: "password.must-change",
+}
+
+const (
+	// newPasswordPath is the address to which "my account", the app and mails link.
+	newPasswordPath = "/new-password"
+	// doNewPassword is the accountChange that leads there after a sign-in or a step-up.
+	doNewPassword = "new-password"
+)
+
+// wantsNewPassword reports whether somebody signs in because they have followed a link to newPasswordPath.
+func wantsNewPassword(r *http.Request) bool {
+	return r.URL.Path == newPasswordPath || r.PostForm.Get("do") == doNewPassword
+}

@@ -1,12 +1,10 @@
 package portal
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -93,22 +91,6 @@ func (p *ssoSessions) replaceSSOSession(ctx context.Context, former, next ssoSes
 	return p.revokeSSOSession(ctx, former)
 }
 
-// grant is what the session gives to a request.
-func (s ssoSession) grant(q oidc.Request) authorisationCode {
-	q.Session = s.Session
-	return authorisationCode{Grant: oidc.Grant{Request: q, Method: s.Method, Entry: s.Entry, At: s.Began}, Person: s.Person, KeyID: s.keyID, Record: s.Record}
-}
-
-// checkSSOSession returns the person as the directory describes them now.
-func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, *wire.Account, error) {
-	if ticket, ok := s.newTicket(); ok {
-		if err := p.holdTicket(ctx, s.Account, ticket); err != nil {
-			return directory.Person{}, nil, err
-		}
-	}
-	return p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
-}
-
 // revokeSSOSession ends a session in the cluster, so that no copy of its cookie works.
 func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error {
 	if s.keyID != "" {
@@ -122,50 +104,4 @@ func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error 
 		return err
 	}
 	return nil
-}
-
-// checkSignIn compares a grant with the account and the directory. For a client that has checked the password itself, the person has only
-// a Login, and the cluster judges the session when it gets the grant.
-func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ *wire.Account, _ error) {
-	a, err := p.Cluster.GetAccount(ctx, g.Account)
-	if problemName(err) == "not-found" {
-		err = errSignInEnded
-	}
-	switch {
-	case err != nil:
-	case g.KeyID == "" && !(p.trustsSealedProofs(a) && g.Record.isValidFor(a)):
-		err = errSignInEnded
-	case !g.AskPassword:
-		person.Login, err = p.people.checkNamedOwner(ctx, a, g.Person)
-	case g.KeyID != "" && g.Method != wire.Waived && a.FindSession(g.KeyID) == nil, p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
-		err = errSignInEnded
-	default:
-		person, err = p.recheckPerson(ctx, g, a)
-	}
-	if directory.RefusalOf(err) != "" {
-		err = errSignInEnded
-	}
-	return person, a, err
-}
-
-// recheckPerson asks the directory about the person of a session, and ends that in the cluster if they have left or
-// have a new password.
-func (p *ssoSessions) recheckPerson(ctx context.Context, g authorisationCode, a *wire.Account) (directory.Person, error) {
-	held := cmp.Or(a.FindSession(g.KeyID), &wire.Session{})
-	detail := directory.WithoutGroups // accessRules asks for them if it needs them
-	if slices.Contains(g.TokenClaims, "groups") || slices.Contains(g.UserinfoClaims, "groups") {
-		detail = directory.WithGroups
-	}
-	person, err := p.Directory.Recheck(ctx, g.Person.ID, detail)
-	err = p.people.applyDirectoryChanges(ctx, a, person, err)
-
-	sealed, stored := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}, directory.ParsePasswordMark(held.PasswordMark)
-	if now := time.Now(); err == nil && (sealed.IsOutdated(person, now) || stored.IsOutdated(person, now)) {
-		err = directory.ErrOldPassword
-		p.tryToEndClusterSession(ctx, g.Account, held.ID)
-	}
-	if refusal := directory.RefusalOf(err); refusal != "" {
-		p.Log.Info("refused", "login", g.Person.Login, "reason", string(refusal))
-	}
-	return person, err
 }

@@ -1,12 +1,16 @@
 package portal
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -45,26 +49,8 @@ type site struct {
 	nameService func(oidc.Request) string
 }
 
-func newSite(c Config) *site {
-	isHTTPS := strings.HasPrefix(c.URL, "https:")
-	return &site{
-		URL:                 c.URL,
-		Company:             c.Company,
-		Logo:                c.Logo,
-		Texts:               c.Texts,
-		Cluster:             c.Cluster,
-		Log:                 c.Log,
-		mux:                 http.NewServeMux(),
-		guard:               newGuard(c, isHTTPS),
-		isHTTPS:             isHTTPS,
-		hasAccountPage:      c.Directory != nil,
-		offersPasswordReset: c.PasswordReset != nil,
-		offersNewPassword:   c.ChangeExpiredPasswords,
-		hasKeyInModule:      func() bool { return c.OIDC != nil && c.OIDC.Keys.IsInModule() },
-		chooseLanguage:      c.chooseLanguage,
-		nameService:         c.OIDC.ServiceName,
-	}
-}
+// callTimeout bounds the calls of one page. An election takes less.
+const callTimeout = 15 * time.Second
 
 func (p *site) addSiteRoutes() {
 	p.mux.Handle("GET "+stylePath, style)
@@ -108,4 +94,23 @@ func (p *site) serveLogo(w http.ResponseWriter, r *http.Request) {
 func (p *site) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
 	answer, err := p.Cluster.Verify(ctx, account, wire.Verification{Ticket: &t})
 	return err == nil && answer.Outcome == wire.Done, err
+}
+
+func detectImageType(image []byte) string {
+	if media := http.DetectContentType(image); strings.HasPrefix(media, "image/") {
+		return media
+	}
+	if bytes.Contains(image, []byte("<svg")) {
+		return "image/svg+xml"
+	}
+	return ""
+}
+
+func writeJSON(w http.ResponseWriter, status int, value any) {
+	body, _ := json.Marshal(value) // our own values
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // Entra ID demands it
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	_, _ = w.Write(body)
 }

@@ -146,6 +146,9 @@ func sayInParagraphs(l texts.Language, sentences []texts.Message) (paragraphs []
 	return paragraphs
 }
 
+// flashCookie has the message for the page after a redirect.
+const flashCookie = "said"
+
 // storedFlash is a flash in its cookie, in the reader's language.
 type storedFlash struct {
 	Text string
@@ -179,4 +182,8 @@ func (p *site) takeFlash(w http.ResponseWriter, r *http.Request) flash {
 // explainToApp is a refusal that the app shows as it is.
 func (p *site) explainToApp(r *http.Request, said flash) error {
 	return &deviceapp.Refusal{Name: "explained", Values: map[string]string{"text": p.languageOf(r).Say(said.Sentences...)}}
+}
+
+func refuseUntil(problem string, at time.Time) error {
+	return &deviceapp.Refusal{Name: problem, Values: map[string]string{"time": at.Add(time.Minute).Format(time.RFC3339)}}
 }

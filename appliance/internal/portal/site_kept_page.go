@@ -37,6 +37,25 @@ const (
 	maxKeptAddress     = 8000
 )
 
+// wayBackLife is for how long the page of a step that is over still leads back to the site that the person came from.
+const wayBackLife = time.Hour
+
+// maxProofAge is how long a code counts for changes. The tenant's policy can demand less.
+const maxProofAge = 5 * time.Minute
+
+// A finished page leads on to the session of "My account", or to backup codes that aren't saved yet.
+const (
+	sessionCookie = "session"
+
+	issuedCodesCookie = "codes"
+	issuedCodesLife   = 15 * time.Minute
+	issuedCodesPath   = "/backup-codes"
+)
+
+// sessionRef names the cluster's session in which a secret was shown. Once that has ended, the secret isn't shown again. The zero value
+// never ends.
+type sessionRef struct{ Account, ID string }
+
 // secretPageLives are for how long the pages that show a secret can be loaded again.
 var secretPageLives = map[string]time.Duration{
 	"app-password": maxProofAge, "protection-on": maxProofAge, "enrol": issuedCodesLife, "enrol-again": issuedCodesLife,

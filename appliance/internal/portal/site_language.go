@@ -15,10 +15,6 @@ const (
 	languageLife   = time.Hour
 )
 
-func (c Config) chooseLanguage(preferenceLists ...string) texts.Language {
-	return c.sender().ChooseLanguage(preferenceLists...)
-}
-
 // languageOf returns the language in which a request is answered.
 func (p *site) languageOf(r *http.Request) texts.Language {
 	return p.chooseLanguage(p.readLanguageCookie(r), r.Header.Get("Accept-Language"))

@@ -154,6 +154,8 @@ func notePage(id string, namesAndValues ...any) messagePage {
 	return messagePage{Title: id + ".title", Body: []texts.Message{texts.NewMessage(id+".body", namesAndValues...)}}
 }
 
+var signInOverPage = notePage("note.sign-in-over")
+
 func (n messagePage) view(status int) view {
 	return view{Page: "note", Title: n.Title, Status: status, Data: n.Body}
 }

@@ -10,12 +10,6 @@ import (
 
 const year = 365 * 24 * time.Hour
 
-// newGuard returns the guard for the portal's seals, cookies and forms.
-// It keeps the keys and cookie names of release 1.6, so that sessions and trusted browsers survive an upgrade.
-func newGuard(c Config, isHTTPS bool) *guard.Guard {
-	return guard.New(guard.Config{Site: "portal", CookiePrefix: "strongroom-", Secret: c.Secret, IsHTTPS: isHTTPS, TakesCrossSitePosts: true})
-}
-
 // Short names for what nearly every page asks of the guard.
 
 func (p *site) seal(purpose string, until time.Time, value any) string {

@@ -225,3 +225,15 @@ func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, f
 	p.ssoSessions.setSSOCookie(w, r, s)
 	p.requests.issueCode(w, r, s.grant(q), s.Key)
 }
+
+// renewalPurpose names the step before an expired password is changed, and the seal of that form.
+const renewalPurpose = "password renewal"
+
+// newRenewalStep asks for the second factor. A trusted browser isn't enough: an old password is the likeliest to have leaked.
+// The step has no Service, so it is logged for "My account". The application gets its own row if it gets a token.
+func newRenewalStep(person directory.Person, account string) step {
+	return step{
+		For: renewalPurpose, Account: account, Name: person.Login, Person: newPersonRef(person), Fresh: true,
+		Notice: "new-password.notice",
+	}
+}

@@ -93,3 +93,12 @@ func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 	}
 	return err == nil && d.Record.isValidFor(a) && (d.Proof.Key.TokenKind == findTokenKind(d.Request) || p.trustsSealedProofs(a))
 }
+
+// offersAccountAtPrompt reports whether a step is that of a client with allow_my_account.
+func (p *detours) offersAccountAtPrompt(s step) bool {
+	if s.For != "prompt" {
+		return false
+	}
+	c := p.OIDC.FindClient(requestOfStep(s).Client)
+	return c != nil && c.AllowMyAccount
+}

@@ -56,21 +56,6 @@ func (p *promptFlow) recordOpening(w http.ResponseWriter, r *http.Request, at, u
 	p.setCookie(w, openingsCookie, p.seal(openingsCookie, until, list), time.Until(until))
 }
 
-// digestGenerations returns a digest that changes whenever an account's proofs are revoked.
-// It is empty below feature level 5.
-func digestGenerations(a *wire.Account) string {
-	var generations string
-	for _, k := range a.Credentials {
-		if isFactor(k) {
-			generations += k.Generation
-		}
-	}
-	if generations == "" {
-		return ""
-	}
-	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(generations)))
-}
-
 // reopenPrompt begins a prompt's sign-in again if it has only had to make room for newer ones, as in the oldest of ten tabs. That gives no
 // more than a reload does. Unless it has answered, the step is over.
 func (p *promptFlow) reopenPrompt(w http.ResponseWriter, r *http.Request, former step) (answered bool) {

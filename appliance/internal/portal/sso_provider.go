@@ -1,9 +1,7 @@
 package portal
 
 import (
-	"encoding/json"
 	"net/http"
-	"strconv"
 	"time"
 
 	"strongroom.internal/appliance/internal/portal/oidc"
@@ -118,13 +116,4 @@ func httpStatusOf(err *oidc.Error) int {
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusBadRequest
-}
-
-func writeJSON(w http.ResponseWriter, status int, value any) {
-	body, _ := json.Marshal(value) // our own values
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // Entra ID demands it
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(status)
-	_, _ = w.Write(body)
 }

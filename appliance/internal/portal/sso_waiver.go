@@ -30,13 +30,6 @@ type waivers struct {
 	sender    letters.Sender
 }
 
-func newWaivers(c Config, f *flows) *waivers {
-	return &waivers{
-		site: f.site, secondFactor: f.secondFactor, rules: f.rules, requests: f.requests, enrolment: f.enrolment,
-		Directory: c.Directory, Mail: c.Mail, sender: c.sender(),
-	}
-}
-
 // waiverOffer travels in the forms of its page, sealed to the browser.
 type waiverOffer struct {
 	Step     step

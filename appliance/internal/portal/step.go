@@ -2,7 +2,9 @@ package portal
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/base64"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -96,7 +98,6 @@ type stepCallbacks struct {
 var (
 	noFactorPage         = notePage("note.no-factor")
 	accountSuspendedPage = notePage("note.account-suspended")
-	signInOverPage       = notePage("note.sign-in-over")
 )
 
 func (p *secondFactor) addStepRoutes() {
@@ -118,12 +119,6 @@ func (p *secondFactor) addStepRoutes() {
 			next(w, r, s)
 		})
 	}
-}
-
-// isFactor reports whether a credential can finish a sign-in, unless it is suspended.
-func isFactor(k wire.Credential) bool {
-	return !k.Unused && (k.CodesLeft == nil || *k.CodesLeft > 0) && (k.State == wire.StateActive || k.State == wire.StateSuspended) &&
-		slices.Contains([]string{wire.KindAuthenticator, wire.KindDevice, wire.KindPhone, wire.KindBackupCodes, wire.KindPasskey}, k.Kind)
 }
 
 // beginStep begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the account
@@ -391,4 +386,26 @@ const codeSentText = "code.sent"
 func (p *secondFactor) cancelStep(w http.ResponseWriter, r *http.Request, s step) {
 	_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
 	p.stepCallbacks[s.For].onCancelled(w, r, s)
+}
+
+// digestGenerations returns a digest that changes whenever an account's proofs are revoked.
+// It is empty below feature level 5.
+func digestGenerations(a *wire.Account) string {
+	var generations string
+	for _, k := range a.Credentials {
+		if isFactor(k) {
+			generations += k.Generation
+		}
+	}
+	if generations == "" {
+		return ""
+	}
+	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(generations)))
+}
+
+// followsPassword reports whether the user has just passed the first factor, at the portal or at an OpenID client.
+// A step-up needs only a session cookie, so its wrong codes say nothing about the password.
+func (s step) followsPassword() bool {
+	isInSSOSession := s.For == "prompt" && requestOfStep(s).Session.ID != ""
+	return !s.Change && !isInSSOSession
 }

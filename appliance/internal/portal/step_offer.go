@@ -105,3 +105,12 @@ func (s step) explainNoMethod(a *wire.Account) messagePage {
 	}
 	return notePage("note.no-method")
 }
+
+// explainNoFactor returns the page for a step whose person has no second factor. It also tells of an expired password.
+func (s step) explainNoFactor() messagePage {
+	page := noFactorPage
+	if s.For == renewalPurpose {
+		page.Body = slices.Concat(errorFlash("new-password.needs-factor").Sentences, page.Body)
+	}
+	return page
+}

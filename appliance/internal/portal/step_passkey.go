@@ -34,12 +34,10 @@ func hasActivePasskeys(a *wire.Account, least int) bool {
 }
 
 var (
-	passkeyIsSetUpPage   = notePage("note.passkey-set-up")
 	passkeyNeededPage    = notePage("note.passkey-needed")
 	passkeyNowNeededPage = notePage("note.passkey-now-needed")
 	passkeySuspendedPage = notePage("note.passkey-suspended")
 	originNotListedPage  = notePage("note.origin-not-listed")
-	creationOverPage     = notePage("note.creation-over")
 	codeNeededPage       = notePage("note.code-needed")
 )
 

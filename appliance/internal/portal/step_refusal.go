@@ -9,9 +9,6 @@ import (
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
-// wayBackLife is for how long the page of a step that is over still leads back to the site that the person came from.
-const wayBackLife = time.Hour
-
 // refuseStep says why a step can't go on. The person can go back to where they came from.
 func (p *secondFactor) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n messagePage) {
 	p.showRefusal(w, r, step{For: s.For, Carry: s.Carry, Back: s.Back}, n.view(status))

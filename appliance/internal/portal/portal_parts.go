@@ -1,0 +1,72 @@
+package portal
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/guard"
+	"strongroom.internal/appliance/internal/portal/deviceapp"
+)
+
+func newSite(c Config) *site {
+	isHTTPS := strings.HasPrefix(c.URL, "https:")
+	return &site{
+		URL:                 c.URL,
+		Company:             c.Company,
+		Logo:                c.Logo,
+		Texts:               c.Texts,
+		Cluster:             c.Cluster,
+		Log:                 c.Log,
+		mux:                 http.NewServeMux(),
+		guard:               newGuard(c, isHTTPS),
+		isHTTPS:             isHTTPS,
+		hasAccountPage:      c.Directory != nil,
+		offersPasswordReset: c.PasswordReset != nil,
+		offersNewPassword:   c.ChangeExpiredPasswords,
+		hasKeyInModule:      func() bool { return c.OIDC != nil && c.OIDC.Keys.IsInModule() },
+		chooseLanguage:      c.chooseLanguage,
+		nameService:         c.OIDC.ServiceName,
+	}
+}
+
+// newGuard returns the guard for the portal's seals, cookies and forms.
+// It keeps the keys and cookie names of release 1.6, so that sessions and trusted browsers survive an upgrade.
+func newGuard(c Config, isHTTPS bool) *guard.Guard {
+	return guard.New(guard.Config{Site: "portal", CookiePrefix: "strongroom-", Secret: c.Secret, IsHTTPS: isHTTPS, TakesCrossSitePosts: true})
+}
+
+func newAccessRules(c Config, f *flows) *accessRules {
+	gate := &access.Gate{Cluster: c.Cluster, Directory: c.Directory, StripDomains: c.StripDomains}
+	return &accessRules{
+		site: f.site, secondFactor: f.secondFactor, gate: gate, applications: c.ListApplications(), gateways: c.Gateways,
+	}
+}
+
+func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.App {
+	return deviceapp.New(deviceapp.Config{
+		Settings: c.DeviceApp, Company: c.Company, Help: c.Help, Texts: c.Texts, IsHTTPS: setup.isHTTPS, CanSignIn: c.Directory != nil,
+		Cluster: c.Cluster, Watcher: c.Watcher, Push: c.Push, Log: c.Log,
+		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
+		MarkBrowser: steps.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
+		CanChangePassword: c.ChangeExpiredPasswords,
+		AdmitInvitation: func(ctx context.Context, account string, token wire.Secret) (wire.Secret, error) {
+			return steps.rules.admitDeviceInvitation(ctx, account, token) // the rules are built later
+		},
+		DescribeOutlook: func(r *http.Request, account string) []string {
+			return steps.rules.describeAfterEnrolment(r, account)
+		},
+		ChargeAttempt: func(r *http.Request) (func(), bool) {
+			return setup.guard.ChargeLink(r, "invitation")
+		},
+	})
+}
+
+func newWaivers(c Config, f *flows) *waivers {
+	return &waivers{
+		site: f.site, secondFactor: f.secondFactor, rules: f.rules, requests: f.requests, enrolment: f.enrolment,
+		Directory: c.Directory, Mail: c.Mail, sender: c.sender(),
+	}
+}

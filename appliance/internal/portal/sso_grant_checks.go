@@ -1,0 +1,109 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+// grant is what the session gives to a request.
+func (s ssoSession) grant(q oidc.Request) authorisationCode {
+	q.Session = s.Session
+	return authorisationCode{Grant: oidc.Grant{Request: q, Method: s.Method, Entry: s.Entry, At: s.Began}, Person: s.Person, KeyID: s.keyID, Record: s.Record}
+}
+
+// checkSSOSession returns the person as the directory describes them now.
+func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, *wire.Account, error) {
+	if ticket, ok := s.newTicket(); ok {
+		if err := p.holdTicket(ctx, s.Account, ticket); err != nil {
+			return directory.Person{}, nil, err
+		}
+	}
+	return p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
+}
+
+// checkSignIn compares a grant with the account and the directory. For a client that has checked the password itself, the person has only
+// a Login, and the cluster judges the session when it gets the grant.
+func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ *wire.Account, _ error) {
+	a, err := p.Cluster.GetAccount(ctx, g.Account)
+	if problemName(err) == "not-found" {
+		err = errSignInEnded
+	}
+	switch {
+	case err != nil:
+	case g.KeyID == "" && !(p.trustsSealedProofs(a) && g.Record.isValidFor(a)):
+		err = errSignInEnded
+	case !g.AskPassword:
+		person.Login, err = p.people.checkNamedOwner(ctx, a, g.Person)
+	case g.KeyID != "" && g.Method != wire.Waived && a.FindSession(g.KeyID) == nil, p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
+		err = errSignInEnded
+	default:
+		person, err = p.recheckPerson(ctx, g, a)
+	}
+	if directory.RefusalOf(err) != "" {
+		err = errSignInEnded
+	}
+	return person, a, err
+}
+
+// recheckPerson asks the directory about the person of a session, and ends that in the cluster if they have left or
+// have a new password.
+func (p *ssoSessions) recheckPerson(ctx context.Context, g authorisationCode, a *wire.Account) (directory.Person, error) {
+	held := cmp.Or(a.FindSession(g.KeyID), &wire.Session{})
+	detail := directory.WithoutGroups // accessRules asks for them if it needs them
+	if slices.Contains(g.TokenClaims, "groups") || slices.Contains(g.UserinfoClaims, "groups") {
+		detail = directory.WithGroups
+	}
+	person, err := p.Directory.Recheck(ctx, g.Person.ID, detail)
+	err = p.people.applyDirectoryChanges(ctx, a, person, err)
+
+	sealed, stored := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}, directory.ParsePasswordMark(held.PasswordMark)
+	if now := time.Now(); err == nil && (sealed.IsOutdated(person, now) || stored.IsOutdated(person, now)) {
+		err = directory.ErrOldPassword
+		p.tryToEndClusterSession(ctx, g.Account, held.ID)
+	}
+	if refusal := directory.RefusalOf(err); refusal != "" {
+		p.Log.Info("refused", "login", g.Person.Login, "reason", string(refusal))
+	}
+	return person, err
+}
+
+// checkGrant decides anew for each token and for userinfo, by the address of the browser that has got the code.
+func (p *accessRules) checkGrant(ctx context.Context, g *authorisationCode, person directory.Person, a *wire.Account) *oidc.Error {
+	e := entrant{client: g.Client, account: a, person: g.Person, address: g.Address}
+	e.person.entry = &person
+	var err error
+	g.rules, err = p.decide(ctx, e)
+	g.refusingRule = cmp.Or(g.rules.Rule, findRuleAgainstSession(g.rules, a, a.FindSession(g.KeyID)))
+
+	switch {
+	case err != nil:
+		p.Log.Error("applying the access rules", "error", err)
+		return &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
+	case g.Method == wire.Waived && (g.KeyID == "" || !p.findApplication(g.Client).CanWaive):
+		return errClientChanged
+	case g.rules.Cause != access.NotRefused || g.isRefusedByRule():
+		return g.explainRefusal()
+	}
+	return nil
+}
+
+func (g *authorisationCode) isRefusedByRule() bool {
+	return g.rules.Cause == access.DeniedByRule || g.rules.FindRuleAgainst(cmp.Or(ruleMethods[g.Method], g.Method)) != ""
+}
+
+// explainRefusal is the error for a grant that groups or rules refuse. It names the rule, because many applications
+// show the description to the person.
+func (g *authorisationCode) explainRefusal() *oidc.Error {
+	description := errNotAdmitted.Description
+	if g.refusingRule != "" {
+		description = "the access rule " + g.refusingRule + " refuses this sign-in: sign in again, or ask for help"
+	}
+	return &oidc.Error{Code: oidc.InvalidGrant, Description: description}
+}
