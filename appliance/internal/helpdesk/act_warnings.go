@@ -8,12 +8,13 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
 // listActWarnings says what staff and officers may not expect of an act: what else it ends, and where it won't help.
 func (d *Desk) listActWarnings(ctx context.Context, c caseFile, name actName) (warnings []string) {
-	isPass := func(k wire.Credential) bool { return k.Kind == wire.KindTemporaryPass && !isUsedUp(k) }
+	isPass := func(k wire.Credential) bool { return k.Kind == wire.KindTemporaryPass && !credential.IsUsedUp(k) }
 	hasPass := slices.ContainsFunc(c.Account.Credentials, isPass)
 	switch {
 	case hasPass && (name == actReset || name == actStolenPhone):

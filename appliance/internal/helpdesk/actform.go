@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // Limits of the cluster on the credentials of one request.
@@ -90,7 +91,8 @@ func (f *actForm) listProposed() []string {
 // isMailedByDefault is false wherever a phone may be in other hands: its thief often reads the mailbox, and a link needs no password.
 // Somebody who asks for a pass often can't read their mail, and its codes are short enough to be read out.
 func isMailedByDefault(name actName, a *wire.Account) bool {
-	mayBeStolen := name == actStolenPhone || isSuspendedByHand(a) || slices.ContainsFunc(a.Credentials, isSuspended)
+	hasSuspension := isSuspendedByHand(a) || slices.ContainsFunc(a.Credentials, credential.IsSuspended)
+	mayBeStolen := name == actStolenPhone || hasSuspension
 	return name != actPass && !mayBeStolen
 }
 

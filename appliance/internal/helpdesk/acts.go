@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // actName is the last part of the path of an act's form.
@@ -44,7 +45,8 @@ var passHours = []int{8, defaultPassHours, 72, 168}
 
 // canBeReset leaves out the recovery key, which ends with its phone, and the pass.
 func canBeReset(k wire.Credential) bool {
-	return (isActive(k) || isSuspended(k)) && k.Kind != wire.KindRecoveryKey && k.Kind != wire.KindTemporaryPass
+	isHeld := credential.IsActive(k) || credential.IsSuspended(k)
+	return isHeld && k.Kind != wire.KindRecoveryKey && k.Kind != wire.KindTemporaryPass
 }
 
 // canBeStolen has the pass too, which may be in the phone's mail.
@@ -63,7 +65,7 @@ var acts = []act{
 	{
 		Name: actSuspend, Title: "Suspend a credential", Button: "Suspend what is ticked",
 		Explanation: "What is ticked stops working at once, and its portal sessions end. It takes officers to lift that.",
-		Suspends:    true, lists: isActive,
+		Suspends:    true, lists: credential.IsActive,
 	},
 	{
 		Name: actSuspendAccount, Title: "Suspend the account", Button: "Suspend the account",
@@ -97,7 +99,7 @@ var acts = []act{
 	{
 		Name: actResume, Title: "Lift a suspension", Button: "Ask the officers",
 		Explanation: "What is ticked works again, for whoever has it now. Make sure that it is back with its owner.",
-		proposes:    &wire.Resets{Resume: true}, lists: isSuspended, ticks: isSuspended,
+		proposes:    &wire.Resets{Resume: true}, lists: credential.IsSuspended, ticks: credential.IsSuspended,
 	},
 	{
 		Name: actResumeAccount, Title: "Lift the account's suspension", Button: "Ask the officers",

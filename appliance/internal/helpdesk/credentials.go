@@ -14,17 +14,16 @@ import (
 // credentialKinds says what staff read for each kind, and what it is good for.
 var credentialKinds = map[string]struct {
 	name      string
-	isFactor  bool // it can finish a sign-in, for as long as the person keeps it
 	isOnPhone bool // a stolen phone may have it
 	hasCodes  bool // it shows or receives a new code for each sign-in
 }{
-	wire.KindDevice:        {name: "Trusted device", isFactor: true, isOnPhone: true, hasCodes: true},
-	wire.KindAuthenticator: {name: "Authenticator", isFactor: true, isOnPhone: true, hasCodes: true},
-	wire.KindPasskey:       {name: "Passkey", isFactor: true, isOnPhone: true},
-	wire.KindPhone:         {name: "Phone number", isFactor: true, isOnPhone: true, hasCodes: true},
+	wire.KindDevice:        {name: "Trusted device", isOnPhone: true, hasCodes: true},
+	wire.KindAuthenticator: {name: "Authenticator", isOnPhone: true, hasCodes: true},
+	wire.KindPasskey:       {name: "Passkey", isOnPhone: true},
+	wire.KindPhone:         {name: "Phone number", isOnPhone: true, hasCodes: true},
 	wire.KindBrowser:       {name: "Trusted browser", isOnPhone: true},
 	wire.KindAppPassword:   {name: "App password", isOnPhone: true},
-	wire.KindBackupCodes:   {name: "Backup codes", isFactor: true, isOnPhone: true},
+	wire.KindBackupCodes:   {name: "Backup codes", isOnPhone: true},
 	wire.KindRecoveryKey:   {name: "Recovery key"},
 	wire.KindTemporaryPass: {name: "Temporary pass", isOnPhone: true},
 }
@@ -34,21 +33,6 @@ func findCredential(a *wire.Account, id string) *wire.Credential {
 		return &a.Credentials[i]
 	}
 	return nil
-}
-
-func isActive(k wire.Credential) bool { return k.State == wire.StateActive }
-
-func isSuspended(k wire.Credential) bool { return k.State == wire.StateSuspended }
-
-func isUsedUp(k wire.Credential) bool { return k.CodesLeft != nil && *k.CodesLeft == 0 }
-
-// isFactor is true for a suspended factor too.
-func isFactor(k wire.Credential) bool {
-	return credentialKinds[k.Kind].isFactor && (isActive(k) || isSuspended(k)) && !k.Unused && !isUsedUp(k) && (k.Passkey == nil || k.Passkey.Usable)
-}
-
-func isWorkingPasskey(k wire.Credential) bool {
-	return k.Kind == wire.KindPasskey && isFactor(k) && isActive(k)
 }
 
 // mayBeOnPhone errs on the side of closing. The cluster doesn't know where a credential is kept, but a counter means a key fob.

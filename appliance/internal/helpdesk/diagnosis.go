@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -127,33 +128,33 @@ func (s situation) takesOnlyPasskeys() bool {
 // hasFactor reports whether the account has a factor that counts for it, and is in some state.
 func (s situation) hasFactor(isInState func(wire.Credential) bool) bool {
 	return slices.ContainsFunc(s.Account.Credentials, func(k wire.Credential) bool {
-		return isFactor(k) && isInState(k) && (k.Kind == wire.KindPasskey || !s.takesOnlyPasskeys())
+		return credential.IsAllowedFactor(k) && isInState(k) && (k.Kind == wire.KindPasskey || !s.takesOnlyPasskeys())
 	})
 }
 
 func (s situation) hasWorkingPass() bool {
 	return !s.takesOnlyPasskeys() && slices.ContainsFunc(s.Account.Credentials, func(k wire.Credential) bool {
-		return k.Kind == wire.KindTemporaryPass && isActive(k) && !isUsedUp(k) && !k.ReadyAt.After(s.Now)
+		return credential.IsReadyPassAt(k, s.Now)
 	})
 }
 
 func diagnoseFactors(s situation) []finding {
 	a := s.Account
-	f := finding{KeepsOut: !s.hasFactor(isActive) && !s.hasWorkingPass() && a.Waiver == nil}
+	f := finding{KeepsOut: !s.hasFactor(credential.IsActive) && !s.hasWorkingPass() && a.Waiver == nil}
 	switch {
-	case s.hasFactor(isActive) && !slices.ContainsFunc(a.Credentials, isSuspended):
+	case s.hasFactor(credential.IsActive) && !slices.ContainsFunc(a.Credentials, credential.IsSuspended):
 		return nil
-	case s.hasFactor(isActive) && !s.hasFactor(isForEveryDay):
+	case s.hasFactor(credential.IsActive) && !s.hasFactor(credential.IsEverydayFactor):
 		f.Text = "All but their backup codes is suspended."
 		f.Advice = "With one of those, they can sign in and add a new phone. If they have none at hand, ask for a reset."
 		f.Cures = []actName{actReset, actResume}
-	case s.hasFactor(isActive):
+	case s.hasFactor(credential.IsActive):
 		f.Text, f.Advice = "Some of their credentials are suspended.", "They can sign in with the others, and add a new phone in their account."
 		f.Cures = []actName{actResume}
 	case a.Invitation != nil:
 		f.Text, f.Advice = "They haven't used their invitation yet.", "Have them open its link. If they have lost it, ask for a new one."
 		f.Cures = []actName{actInvite}
-	case s.hasFactor(isSuspended):
+	case s.hasFactor(credential.IsSuspended):
 		f.Text, f.Advice = "All that they sign in with is suspended.", "If it is gone for good, ask for a reset. If it is found again, ask to lift the suspension."
 		f.Cures = []actName{actReset, actResume}
 	case s.takesOnlyPasskeys() && a.HadFactor:
@@ -168,18 +169,17 @@ func diagnoseFactors(s situation) []finding {
 	return []finding{f}
 }
 
-func isForEveryDay(k wire.Credential) bool { return isActive(k) && k.Kind != wire.KindBackupCodes }
-
 // lacksCodes is true for somebody who signs in on the web with a passkey, and has nothing to type at a VPN.
 func (s situation) lacksCodes() bool {
-	hasCodes := func(k wire.Credential) bool { return isActive(k) && credentialKinds[k.Kind].hasCodes }
-	return !s.takesOnlyPasskeys() && s.hasFactor(isWorkingPasskey) && !s.hasFactor(hasCodes) && !s.hasWorkingPass()
+	hasCodes := func(k wire.Credential) bool { return credential.IsActive(k) && credentialKinds[k.Kind].hasCodes }
+	hasAnyCode := s.hasFactor(hasCodes) || s.hasWorkingPass()
+	return !s.takesOnlyPasskeys() && s.hasFactor(credential.IsWorkingPasskey) && !hasAnyCode
 }
 
 // hasOnlySentCodes is true for somebody with a phone number, and no app or token.
 func (s situation) hasOnlySentCodes() bool {
 	hasKind := func(kind string) bool {
-		return s.hasFactor(func(k wire.Credential) bool { return isActive(k) && k.Kind == kind })
+		return s.hasFactor(func(k wire.Credential) bool { return credential.IsActive(k) && k.Kind == kind })
 	}
 	return hasKind(wire.KindPhone) && !hasKind(wire.KindAuthenticator) && !hasKind(wire.KindDevice)
 }
@@ -208,7 +208,7 @@ func diagnoseLock(s situation) []finding {
 	f := finding{
 		Text: "Their codes are locked after too many wrong ones.", Cures: []actName{actUnlock},
 		Advice:   "Waiting doesn't end this lock. ",
-		KeepsOut: !slices.ContainsFunc(a.Credentials, isWorkingPasskey) && !s.hasWorkingPass(),
+		KeepsOut: !slices.ContainsFunc(a.Credentials, credential.IsWorkingPasskey) && !s.hasWorkingPass(),
 	}
 	if !a.RetryAt.IsZero() {
 		f.Advice = "The lock ends by itself on " + formatTime(a.RetryAt) + ". "
@@ -225,8 +225,8 @@ func diagnosePending(s situation) (findings []finding) {
 	}
 	for _, k := range s.Account.Credentials {
 		switch {
-		case k.Kind != wire.KindTemporaryPass || !isActive(k):
-		case isUsedUp(k):
+		case k.Kind != wire.KindTemporaryPass || !credential.IsActive(k):
+		case credential.IsUsedUp(k):
 			findings = append(findings, finding{Text: "Their temporary pass is used up.", Advice: "Each code works once.", Cures: []actName{actPass}})
 		case k.ReadyAt.After(s.Now):
 			findings = append(findings, finding{Text: "Their temporary pass works only from " + formatTime(k.ReadyAt) + ".", Advice: vetoAdvice})

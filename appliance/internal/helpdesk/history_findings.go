@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/cluster/audit"
 )
 
@@ -95,7 +96,7 @@ func diagnoseLastAttempt(s situation, h history) finding {
 // adviseOnRefusal returns "" if there is nothing to add to the row.
 func adviseOnRefusal(s situation, r historyRow) string {
 	hasClock := func(k wire.Credential) bool {
-		return isActive(k) && mayBeOnPhone(k) && (k.Kind == wire.KindAuthenticator || k.Kind == wire.KindDevice)
+		return credential.IsActive(k) && mayBeOnPhone(k) && (k.Kind == wire.KindAuthenticator || k.Kind == wire.KindDevice)
 	}
 
 	switch {

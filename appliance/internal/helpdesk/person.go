@@ -7,6 +7,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/letters"
 )
 
@@ -79,7 +80,7 @@ func newPersonPage(c caseFile) personPage {
 		page.Credentials, page.History = c.listCredentials(), c.readHistory()
 	}
 	for i, row := range page.Credentials {
-		if isActive(row.Credential) {
+		if credential.IsActive(row.Credential) {
 			page.Credentials[i].Action = c.makeOffer(actSuspend, row.ID)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -83,10 +84,14 @@ func (d *Desk) findKeyID(v visit, s session) string {
 func (d *Desk) isSessionValid(v visit, s session, a *wire.Account) bool {
 	if a.Sessions != nil || s.KeySalt != "" {
 		held := a.FindSession(d.findKeyID(v, s))
-		return held != nil && slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.ID == held.Credential && isWorkingPasskey(k) })
+		return held != nil && slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool {
+			return k.ID == held.Credential && credential.IsWorkingPasskey(k)
+		})
 	}
+
 	k := findCredential(a, s.Passkey)
-	return k != nil && k.State == wire.StateActive && k.Generation == s.Generation && isFactor(*k) && a.SuspendedAt.IsZero()
+	works := k != nil && credential.Works(*k) && credential.IsAllowedFactor(*k)
+	return works && k.Generation == s.Generation && a.SuspendedAt.IsZero()
 }
 
 // newTicket returns the ticket that the session holds, and that a sign-out spends. It is nil below feature level 5, where proofs have no

@@ -13,6 +13,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/guard"
 )
@@ -124,7 +125,7 @@ func (d *Desk) findAccountOfStaff(v visit, person directory.Person) (staffMember
 		return staffMember{}, err
 	}
 	a, err := d.Keys.Verifier.GetAccount(v.context(), account)
-	if hasProblem(err, "not-found") || err == nil && !slices.ContainsFunc(a.Credentials, isWorkingPasskey) {
+	if hasProblem(err, "not-found") || err == nil && !slices.ContainsFunc(a.Credentials, credential.IsWorkingPasskey) {
 		return staffMember{}, refusal{http.StatusForbidden, "The help desk takes only passkeys, and you have none that works. " +
 			"Add one in your account at " + d.Portal.URL + ", and then sign in again."}
 	}

@@ -11,6 +11,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -57,7 +58,7 @@ func (c accountChange) needsFreshProof() bool {
 
 func (c accountChange) isFactorRemoval() bool {
 	k := findCredential(c.account, c.form.Get("id"))
-	return c.endsCredential() && k != nil && isFactor(*k)
+	return c.endsCredential() && k != nil && credential.IsFactor(*k)
 }
 
 func (c accountChange) endsCredential() bool {
@@ -94,7 +95,7 @@ func (c accountChange) refusalReason() string {
 	isGone := isReport || k != nil && k.State == wire.StateSuspended
 	another := slices.ContainsFunc(c.account.Credentials, func(x wire.Credential) bool {
 		// Backup codes run out, so they don't replace a factor that works. But they let people clear away one that is gone.
-		return x.ID != id && (isWorkingFactor(x) || hasBackupCodes(x) && isGone)
+		return x.ID != id && (credential.IsEverydayFactor(x) || credential.HasBackupCodes(x) && isGone)
 	})
 	switch name := strings.TrimSpace(c.form.Get("name")); {
 	case do == "keys-only-on" && !hasActivePasskeys(c.account, 2):
@@ -227,7 +228,7 @@ func (p *myAccount) hasRecentProof(r *http.Request, c accountChange, maxAge time
 // lacksRequiredPasskey reports that policy demands a passkey, that the account has one by now, and that the session has used none. If
 // the policy can't be read, the step-up says so.
 func (p *myAccount) lacksRequiredPasskey(r *http.Request, c accountChange) bool {
-	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return !isAllowedPasskey(k) })
+	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return !credential.IsAllowedPasskey(k) })
 	if len(passkeys) == 0 || slices.ContainsFunc(passkeys, func(k wire.Credential) bool { return c.By[k.ID] != 0 }) {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/naming"
 )
 
@@ -63,13 +64,9 @@ func (p *myAccount) handleLossReport(w http.ResponseWriter, r *http.Request, c a
 // numbersField has the ids of the phone numbers that the user wants suspended with the device.
 const numbersField = "numbers"
 
-func isActiveNumber(k wire.Credential) bool {
-	return k.Kind == wire.KindPhone && k.State == wire.StateActive
-}
-
 func (c accountChange) listTickedNumbers() (ids []string) {
 	for _, k := range c.account.Credentials {
-		if isActiveNumber(k) && slices.Contains(c.form[numbersField], k.ID) {
+		if credential.IsWorkingPhone(k) && slices.Contains(c.form[numbersField], k.ID) {
 			ids = append(ids, k.ID)
 		}
 	}
@@ -89,7 +86,7 @@ func (p *myAccount) showLossQuestion(w http.ResponseWriter, r *http.Request, c a
 
 	numbers := map[string]string{} // by id; plain values, because a reload reads them from JSON
 	for _, k := range naming.ListCredentials(c.account, c.Name, p.languageOf(r)) {
-		if isActiveNumber(k.Credential) && !c.account.Protection.KeysOnly {
+		if credential.IsWorkingPhone(k.Credential) && !c.account.Protection.KeysOnly {
 			numbers[k.ID] = k.Phone.Masked
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/naming"
 )
@@ -106,7 +107,7 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 		HasExposedCodes:   offers.BackupCodes && hasExposedCodes(a),
 		Offers:            offers,
 		Passkeys:          policy.Passkeys,
-		OffersKeysOnly:    offers.Passkeys && slices.ContainsFunc(a.Credentials, isActivePasskey),
+		OffersKeysOnly:    offers.Passkeys && slices.ContainsFunc(a.Credentials, credential.IsActivePasskey),
 		HasTwoPasskeys:    hasActivePasskeys(a, 2),
 		OffersReset:       p.offersPasswordReset && policy.Offers.WebPasswordReset,
 		Protection:        a.Protection,
@@ -129,7 +130,7 @@ const newFactorPeriod = 7 * 24 * time.Hour
 // listNewFactors returns the working second factors that were added recently, perhaps by an intruder.
 func listNewFactors(all []naming.Credential, now time.Time) (recent []naming.Credential) {
 	for _, k := range all {
-		if isFactor(k.Credential) && k.State == wire.StateActive && now.Sub(k.AddedAt) < newFactorPeriod {
+		if credential.IsWorkingFactor(k.Credential) && now.Sub(k.AddedAt) < newFactorPeriod {
 			recent = append(recent, k)
 		}
 	}
@@ -155,11 +156,11 @@ func adviseOn(a *wire.Account, offers accountOffers, needsCodes bool) string {
 	switch {
 	case a.Protection.KeysOnly:
 		return ""
-	case !has(isWorkingFactor) && has(hasBackupCodes):
+	case !has(credential.IsEverydayFactor) && has(credential.HasBackupCodes):
 		return "account.advice.factor"
 	case !has(showsCodes) && offers.Apps && needsCodes:
 		return "account.advice.code"
-	case !has(hasBackupCodes) && offers.BackupCodes:
+	case !has(credential.HasBackupCodes) && offers.BackupCodes:
 		return "account.advice.backup-codes"
 	}
 	return ""
@@ -169,23 +170,19 @@ func adviseOn(a *wire.Account, offers accountOffers, needsCodes bool) string {
 // phones. The codes don't end by themselves, because they may be the owner's only way in.
 func hasExposedCodes(a *wire.Account) bool {
 	codes := findCredential(a, backupCodesID)
-	if codes == nil || !hasBackupCodes(*codes) {
+	if codes == nil || !credential.HasBackupCodes(*codes) {
 		return false
 	}
 
 	return slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool {
 		wasLost := k.State == wire.StateLost && k.ReportedAt.After(codes.AddedAt)
-		return wasLost || isFactor(k) && k.SuspendedAt.After(codes.AddedAt)
+		return wasLost || credential.IsFactor(k) && k.SuspendedAt.After(codes.AddedAt)
 	})
 }
 
-// isWorkingFactor reports whether a credential is an active second factor.
-// Backup codes don't count, because they run out.
-func isWorkingFactor(k wire.Credential) bool {
-	return isFactor(k) && k.State == wire.StateActive && k.Kind != wire.KindBackupCodes
+func showsCodes(k wire.Credential) bool {
+	return credential.IsEverydayFactor(k) && k.Kind != wire.KindPasskey
 }
-
-func showsCodes(k wire.Credential) bool { return isWorkingFactor(k) && k.Kind != wire.KindPasskey }
 
 // findQuestion returns the id of the texts that ask before a change ends something that works, or may work again; empty: nothing ends.
 func (c accountChange) findQuestion() string {
@@ -193,7 +190,7 @@ func (c accountChange) findQuestion() string {
 	switch {
 	case c.form.Get("sure") != "":
 		return ""
-	case do == "add-backup-codes" && slices.ContainsFunc(c.account.Credentials, hasBackupCodes):
+	case do == "add-backup-codes" && slices.ContainsFunc(c.account.Credentials, credential.HasBackupCodes):
 		return "ask.new-codes"
 	case k == nil || k.Unused || k.State != wire.StateActive && k.State != wire.StateSuspended:
 		return ""
@@ -212,8 +209,8 @@ func (p *myAccount) describeQuestion(r *http.Request, c accountChange, question 
 		data["Name"], data["Added"] = named.Label(), l.FormatValue(k.AddedAt)
 		data["MayPromptIt"] = c.isBorrowed && k.Device != nil && k.State == wire.StateActive && data["Do"] != "lost"
 	}
-	data["HasBackupCodes"] = slices.ContainsFunc(c.account.Credentials, hasBackupCodes) && !c.account.Protection.KeysOnly
-	isAnother := func(k wire.Credential) bool { return k.ID != id && isFactor(k) && k.State == wire.StateActive }
+	data["HasBackupCodes"] = slices.ContainsFunc(c.account.Credentials, credential.HasBackupCodes) && !c.account.Protection.KeysOnly
+	isAnother := func(k wire.Credential) bool { return k.ID != id && credential.IsWorkingFactor(k) }
 	if id != "" && !slices.ContainsFunc(c.account.Credentials, isAnother) {
 		data["Warning"] = "ask.locks-out"
 	} else if c.By[id] != 0 {

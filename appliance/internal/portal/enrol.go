@@ -11,6 +11,7 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
@@ -256,7 +257,7 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 		if by, said := p.checkFirstCode(w, r, e, a); said.Bad {
 			p.showSeed(w, r, e, &wire.Issued{}, said)
 		} else {
-			offersPasskey := e.Link != "" && !slices.ContainsFunc(a.Credentials, isAllowedPasskey) && p.fetchInvitationOffer(r).PasskeyLater
+			offersPasskey := e.Link != "" && !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey) && p.fetchInvitationOffer(r).PasskeyLater
 			p.finishEnrolment(w, r, a, issuedCodes{Login: e.Login, Enrolled: withApp, Proof: by, OffersPasskey: offersPasskey})
 		}
 	}
@@ -306,7 +307,7 @@ func (p *enrolmentFlow) finishEnrolment(w http.ResponseWriter, r *http.Request, 
 		}
 	}
 	p.detours.addProofToDetour(w, r, a, by)
-	if !slices.ContainsFunc(a.Credentials, hasBackupCodes) {
+	if !slices.ContainsFunc(a.Credentials, credential.HasBackupCodes) {
 		answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), a.Account, wire.NewCredential{BackupCodes: true})
 		if issued.Failed = err != nil; issued.Failed {
 			p.Log.Error("making backup codes", "error", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/letters"
 )
 
@@ -27,7 +28,7 @@ func (c issuedCodes) isValidFor(a *wire.Account) bool {
 	if c.Enrolled != "" {
 		return c.Record.isValidFor(a)
 	}
-	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, hasBackupCodes)
+	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, credential.HasBackupCodes)
 }
 
 func (p *enrolmentFlow) addBackupCodesRoutes() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/portal/oidc"
@@ -22,7 +23,7 @@ type newcomer struct {
 
 // isNewcomer reports whether an account has never had a factor, and nobody has closed it.
 func isNewcomer(a *wire.Account) bool {
-	return !a.HadFactor && a.SuspendedAt.IsZero() && pendingResetTime(a).IsZero() && !slices.ContainsFunc(a.Credentials, isFactor)
+	return !a.HadFactor && a.SuspendedAt.IsZero() && pendingResetTime(a).IsZero() && !slices.ContainsFunc(a.Credentials, credential.IsFactor)
 }
 
 var invitationNeededPage = notePage("note.invitation-needed")

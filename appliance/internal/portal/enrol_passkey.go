@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/portal/push"
 )
@@ -61,7 +62,7 @@ func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Requ
 	}
 	c.LastAddition = findLastAddition(a, wire.KindPasskey)
 	// A new phone has the suspended passkey of the lost one by sync. It would refuse to make another.
-	if !slices.ContainsFunc(a.Credentials, isActivePasskey) {
+	if !slices.ContainsFunc(a.Credentials, credential.IsActivePasskey) {
 		c.Options.ExcludeCredentials = []wire.PasskeyDescriptor{}
 	}
 	p.showPasskeyCreation(w, r, c, flash{})
@@ -89,7 +90,7 @@ func (p *enrolmentFlow) redrawPasskeyCreation(w http.ResponseWriter, r *http.Req
 }
 
 func (c passkeyCreation) leadsToBackupCodes(a *wire.Account) bool {
-	return !c.Required && !a.Protection.KeysOnly && !slices.ContainsFunc(a.Credentials, hasBackupCodes)
+	return !c.Required && !a.Protection.KeysOnly && !slices.ContainsFunc(a.Credentials, credential.HasBackupCodes)
 }
 
 func (p *enrolmentFlow) showUntriedPasskey(w http.ResponseWriter, r *http.Request, account string) {

@@ -7,6 +7,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/texts"
@@ -72,7 +73,7 @@ func (p *protection) isClassExcluded(r *http.Request, a *wire.Account) bool {
 // findDeviceForProtection returns the id of a device that shows codes; empty if there is none.
 func findDeviceForProtection(a *wire.Account) string {
 	for _, k := range a.Credentials {
-		if isWorkingDevice(k) {
+		if credential.IsWorkingDevice(k) {
 			return k.ID
 		}
 	}

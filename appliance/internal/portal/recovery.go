@@ -8,6 +8,7 @@ import (
 
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
@@ -170,7 +171,7 @@ func (p *recoveryFlow) findAccountToRecover(w http.ResponseWriter, r *http.Reque
 	case err != nil && problemName(err) != "not-found":
 		refusal, _ = p.logAndExplainError("reading an account", err)
 		return nil, refusal
-	case err != nil || isNewcomer(a) || a.Managed && !slices.ContainsFunc(a.Credentials, isFactor):
+	case err != nil || isNewcomer(a) || a.Managed && !slices.ContainsFunc(a.Credentials, credential.IsFactor):
 		return nil, errorFlash("recovery.refused.no-factor")
 	case !a.SuspendedAt.IsZero():
 		return nil, errorFlash("recovery.refused.suspended")

@@ -2,6 +2,7 @@ package portal
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -115,4 +116,11 @@ func pendingResetTime(a *wire.Account) time.Time {
 		return a.Invitation.ReadyAt
 	}
 	return time.Time{}
+}
+
+func findCredential(a *wire.Account, id string) *wire.Credential {
+	if i := slices.IndexFunc(a.Credentials, func(k wire.Credential) bool { return k.ID == id }); i >= 0 {
+		return &a.Credentials[i]
+	}
+	return nil
 }

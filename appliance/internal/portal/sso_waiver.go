@@ -11,6 +11,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/mail"
@@ -87,7 +88,7 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step,
 		p.secondFactor.failStep(w, r, s, "asking for a waiver", err)
 		return true
 	}
-	if offer.Key == (keyRef{}) && slices.ContainsFunc(a.Credentials, isWorkingPass) {
+	if offer.Key == (keyRef{}) && slices.ContainsFunc(a.Credentials, credential.IsUnspentPass) {
 		return false
 	}
 	offer.CanMail = p.Mail != nil && mail.CheckAddress(person.Address) == nil

@@ -14,6 +14,7 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
@@ -135,7 +136,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		return
 	case err == nil && p.waivers.offerEnrolment(w, r, s, a):
 		return
-	case err != nil || !slices.ContainsFunc(a.Credentials, isFactor) && !slices.ContainsFunc(a.Credentials, isWorkingPass):
+	case err != nil || !slices.ContainsFunc(a.Credentials, credential.IsFactor) && !slices.ContainsFunc(a.Credentials, credential.IsUnspentPass):
 		if _, ok := p.rules.requireAdmission(w, r, s, a); ok { // otherwise they would enrol in vain
 			p.rules.reportRefusal(r, s, wire.RefusalNoFactor)
 			p.refuseStep(w, r, s, http.StatusForbidden, s.explainNoFactor())
@@ -393,7 +394,7 @@ func (p *secondFactor) cancelStep(w http.ResponseWriter, r *http.Request, s step
 func digestGenerations(a *wire.Account) string {
 	var generations string
 	for _, k := range a.Credentials {
-		if isFactor(k) {
+		if credential.IsFactor(k) {
 			generations += k.Generation
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // deviceStep is a step in the browser that holds the app. The app's key signs a challenge in the place of a code. That counts exactly
@@ -37,7 +38,7 @@ func (p *secondFactor) markDeviceBrowser(w http.ResponseWriter, id string) {
 // findOwnDevice returns the account's device in this browser, or nil if it has none that works.
 func (p *secondFactor) findOwnDevice(r *http.Request, a *wire.Account, offers wire.Offers) *wire.Credential {
 	k := findCredential(a, p.readCookie(r, deviceCookie))
-	if k == nil || !isWorkingDevice(*k) || k.Device.Platform != wire.PlatformWeb || !offers.WebDevices {
+	if k == nil || !credential.IsWorkingDevice(*k) || k.Device.Platform != wire.PlatformWeb || !offers.WebDevices {
 		return nil
 	}
 	return k

@@ -5,6 +5,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/naming"
 	"strongroom.internal/appliance/internal/people/texts"
 )
@@ -37,7 +38,7 @@ const maxNamedDevices = 4
 // only a password.
 func listDeviceTitles(a *wire.Account, login string, l texts.Language) (titles []string) {
 	for _, k := range naming.ListCredentials(a, login, l) {
-		if k.State == wire.StateActive && k.Device != nil && k.Device.ShowsCodes {
+		if credential.IsWorkingDevice(k.Credential) {
 			titles = append(titles, k.Title)
 		}
 	}
@@ -64,13 +65,13 @@ func (s step) offerMethods(a *wire.Account, in *wire.SignIn) offeredMethods {
 	}
 	takesOTP := slices.Contains(methods, wire.MethodOTP) && s.isMethodAllowed(methodOTP)
 	o := offeredMethods{
-		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices, App: takesOTP && slices.ContainsFunc(a.Credentials, isActiveApp),
+		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices, App: takesOTP && slices.ContainsFunc(a.Credentials, credential.IsActiveApp),
 		Unreachable: in.Unreachable, NoTexts: !s.isMethodAllowed(methodText), NoCalls: !s.isMethodAllowed(methodCall),
 	}
 	// The cluster lists backup codes for some accounts that have none, because it can't know that the password was checked.
 	takesBackup := slices.Contains(methods, wire.MethodBackupCode) && s.isMethodAllowed(methodBackup)
-	o.Pass = takesBackup && !s.Change && slices.ContainsFunc(a.Credentials, isWorkingPass)
-	o.NoBackup = !o.Pass && (!takesBackup || !slices.ContainsFunc(a.Credentials, hasBackupCodes))
+	o.Pass = takesBackup && !s.Change && slices.ContainsFunc(a.Credentials, credential.IsUnspentPass)
+	o.NoBackup = !o.Pass && (!takesBackup || !slices.ContainsFunc(a.Credentials, credential.HasBackupCodes))
 	o.LongCodes = slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.Authenticator != nil && k.Authenticator.Digits > 6 })
 	if !o.NoTexts || !o.NoCalls {
 		o.Phones = in.Phones
@@ -78,21 +79,13 @@ func (s step) offerMethods(a *wire.Account, in *wire.SignIn) offeredMethods {
 	return o
 }
 
-func isActiveApp(k wire.Credential) bool {
-	return k.Kind == wire.KindAuthenticator && k.State == wire.StateActive
-}
-
 // passID is the API's id of each temporary pass.
 const passID = "temporary-pass"
 
-func isWorkingPass(k wire.Credential) bool {
-	return k.Kind == wire.KindTemporaryPass && k.State == wire.StateActive && k.CodesLeft != nil && *k.CodesLeft > 0
-}
-
 // explainNoMethod says why nothing can finish a step of an account that has a factor.
 func (s step) explainNoMethod(a *wire.Account) messagePage {
-	if !slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return isFactor(k) && k.State == wire.StateActive }) {
-		if s.Change && slices.ContainsFunc(a.Credentials, isWorkingPass) {
+	if !slices.ContainsFunc(a.Credentials, credential.IsWorkingFactor) {
+		if s.Change && slices.ContainsFunc(a.Credentials, credential.IsUnspentPass) {
 			return notePage("note.pass-only")
 		}
 		return notePage("note.factor-suspended")

@@ -7,12 +7,9 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/guard"
 )
-
-// isAllowedPasskey reports whether a credential is a passkey that the policy allows. A suspended one counts.
-// Otherwise, anyone who can suspend it could make codes work again.
-func isAllowedPasskey(k wire.Credential) bool { return k.Passkey != nil && k.Passkey.Usable }
 
 // needsPasskey reports whether the policy requires a passkey, and the account has one.
 func (p *secondFactor) needsPasskey(r *http.Request, account string) (bool, error) {
@@ -21,12 +18,12 @@ func (p *secondFactor) needsPasskey(r *http.Request, account string) (bool, erro
 		return false, err
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), account)
-	return err == nil && slices.ContainsFunc(a.Credentials, isAllowedPasskey), err
+	return err == nil && slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey), err
 }
 
 func hasActivePasskeys(a *wire.Account, least int) bool {
 	for _, k := range a.Credentials {
-		if k.State == wire.StateActive && isAllowedPasskey(k) {
+		if credential.IsWorkingPasskey(k) {
 			least--
 		}
 	}
@@ -52,7 +49,7 @@ var signingHints = map[string]string{
 // chooseMethods decides what the step offers, and asks for a passkey in q. It returns an obstacle if nothing could finish the step.
 func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, q *wire.NewSignIn) (obstacle *messagePage) {
 	keys := hasActivePasskeys(a, 1)
-	if policy.Required && !slices.ContainsFunc(a.Credentials, isAllowedPasskey) && s.For == "account" {
+	if policy.Required && !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey) && s.For == "account" {
 		s.Change, policy.Required = true, false // a code still lets people add their first key
 	}
 	s.NoCodes = s.NoCodes || policy.Required || a.Protection.KeysOnly || s.changeToSign != nil
@@ -68,7 +65,7 @@ func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, q *wire.NewS
 	case keys && policy.Offered && s.isMethodAllowed(methodPasskey):
 		q.Passkey = &wire.PasskeyRequest{Change: s.changeToSign, Origin: policy.Origin}
 	case !s.NoCodes:
-	case !keys && slices.ContainsFunc(a.Credentials, isAllowedPasskey):
+	case !keys && slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey):
 		return &passkeySuspendedPage
 	case !keys:
 		return &passkeyNeededPage

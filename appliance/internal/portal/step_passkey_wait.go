@@ -7,19 +7,16 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // A passkey that a code has added counts as a code until the cluster says that its wait is over.
-
-func isWaitingPasskey(k wire.Credential) bool {
-	return k.Passkey != nil && !k.Passkey.WaitsUntil.IsZero()
-}
 
 // findEndOfAllWaits returns when the account will have a passkey that counts. It is zero if it has one, or none that waits.
 func findEndOfAllWaits(a *wire.Account) time.Time {
 	var ends []time.Time
 	for _, k := range a.Credentials {
-		if isActivePasskey(k) && isAllowedPasskey(k) {
+		if credential.IsWorkingPasskey(k) {
 			ends = append(ends, k.Passkey.WaitsUntil)
 		}
 	}
@@ -40,7 +37,7 @@ func (p *secondFactor) weighPasskey(w http.ResponseWriter, r *http.Request, s st
 	case k == nil: // it was removed just now, and may have waited
 		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
 		return false
-	case !isWaitingPasskey(*k):
+	case !credential.IsWaitingPasskey(*k):
 	case s.isMethodAllowed(methodNewPasskey):
 		by.Method = methodNewPasskey
 	default:
@@ -63,7 +60,7 @@ func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
 	if err == nil && slices.ContainsFunc(a.Credentials, policy.NeedsPIN) {
 		said = errorFlash("passkey.needs-pin")
 	}
-	if i := slices.IndexFunc(a.Credentials, isWaitingPasskey); i >= 0 && s.NoCodes {
+	if i := slices.IndexFunc(a.Credentials, credential.IsWaitingPasskey); i >= 0 && s.NoCodes {
 		return said.followedBy("account.passkeys.waits", "time", a.Credentials[i].Passkey.WaitsUntil)
 	}
 	return said

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // Case is a sign-in with the right password that hasn't happened. Whatever predicts sign-ins asks its methods, which
@@ -178,7 +179,7 @@ var methodOfKind = map[string]string{
 // isAllowed reports whether the account and the policy accept a credential, apart from a wait or a missing PIN.
 func (c Case) isAllowed(k wire.Credential) bool {
 	switch method := methodOfKind[k.Kind]; {
-	case !isUsableNow(k), k.Unused:
+	case !credential.WorksAt(k, time.Now()):
 		return false
 	case method == wire.MethodPasskey:
 		return c.Policy.takesPasskey(k)
@@ -192,12 +193,6 @@ func (c Case) isAllowed(k wire.Credential) bool {
 	return true
 }
 
-func isUsableNow(k wire.Credential) bool {
-	now := time.Now()
-	isInTime := !k.ReadyAt.After(now) && (k.ExpiresAt.IsZero() || k.ExpiresAt.After(now))
-	return k.State == wire.StateActive && isInTime && (k.CodesLeft == nil || *k.CodesLeft > 0)
-}
-
 // SummariseAccount keeps only what a lasting forecast depends on, so that most accounts have one of a few summaries.
 // It leaves out a lock, which passes.
 func SummariseAccount(a *wire.Account) *wire.Account {
@@ -209,9 +204,9 @@ func SummariseAccount(a *wire.Account) *wire.Account {
 		summary.Invitation = &wire.Invitation{Reset: true}
 	}
 
-	hasWaitingPasskey := slices.ContainsFunc(a.Credentials, isWaitingPasskey)
+	hasWaitingPasskey := slices.ContainsFunc(a.Credentials, credential.IsWaitingPasskey)
 	for _, k := range a.Credentials {
-		if k.Passkey == nil && (methodOfKind[k.Kind] == "" || !isUsableNow(k) || k.Unused) {
+		if k.Passkey == nil && (methodOfKind[k.Kind] == "" || !credential.WorksAt(k, time.Now())) {
 			continue
 		}
 

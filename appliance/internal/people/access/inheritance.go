@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // FindRuleAgainstOrigin names the first rule that refuses the proof that has added a credential; empty if none does.
@@ -30,10 +31,6 @@ func (d Decision) FindRuleAgainstOrigin(k *wire.Credential) string {
 // IsWaiting reports whether a credential is still too new to count as its own method alone.
 func IsWaiting(k wire.Credential) bool { return k.Inherited != nil && !k.Inherited.WaitsUntil.IsZero() }
 
-func isWaitingPasskey(k wire.Credential) bool {
-	return k.Passkey != nil && !k.Passkey.WaitsUntil.IsZero()
-}
-
 // credentialWait says until when an application refuses a new credential. The zero value is no wait.
 type credentialWait struct {
 	until time.Time
@@ -52,13 +49,13 @@ func (c Case) findWait(k wire.Credential) (wait credentialWait) {
 		wait.why = "the rule " + rule + " refuses their new " + k.Kind + ", which also counts as " +
 			strings.Join(k.Inherited.Methods, " and ")
 	}
-	if !isWaitingPasskey(k) || !k.Passkey.WaitsUntil.After(wait.until) {
+	if !credential.IsWaitingPasskey(k) || !k.Passkey.WaitsUntil.After(wait.until) {
 		return wait
 	}
 
 	takesCodes := slices.Contains(c.Decision.KeepAllowed(c.Application.Methods), wire.MethodOTP)
 	hasOlder := slices.ContainsFunc(c.Account.Credentials, func(other wire.Credential) bool {
-		return c.Policy.takesPasskey(other) && !isWaitingPasskey(other) && !other.AddedAt.After(k.AddedAt)
+		return c.Policy.takesPasskey(other) && !credential.IsWaitingPasskey(other) && !other.AddedAt.After(k.AddedAt)
 	})
 	if !takesCodes || c.Policy.Passkeys.Required && hasOlder {
 		return credentialWait{k.Passkey.WaitsUntil, "their new passkey counts only as otp"}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -209,7 +210,7 @@ func (f outlookFacts) isGateway(name string) bool {
 
 func (f outlookFacts) hasMethod(method string) bool {
 	return slices.ContainsFunc(f.account.Credentials, func(k wire.Credential) bool {
-		return methodOfKind[k.Kind] == method && isUsableNow(k) && !k.Unused
+		return methodOfKind[k.Kind] == method && credential.WorksAt(k, time.Now())
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // Wait is an application that refuses a user's newest factor for a while.
@@ -48,7 +49,8 @@ func (g *Gate) ForecastDeviceWaits(ctx context.Context, gateways []Gateway, acco
 func (f outlookFacts) findNewestFactor() (newest wire.Credential) {
 	everydayMethods := []string{wire.MethodOTP, wire.MethodPhone, wire.MethodPasskey}
 	for _, k := range f.account.Credentials {
-		if slices.Contains(everydayMethods, methodOfKind[k.Kind]) && isUsableNow(k) && !k.AddedAt.Before(newest.AddedAt) {
+		isForEveryDay := slices.Contains(everydayMethods, methodOfKind[k.Kind])
+		if isForEveryDay && credential.WorksOrAwaitsFirstCodeAt(k, time.Now()) && !k.AddedAt.Before(newest.AddedAt) {
 			newest = k
 		}
 	}

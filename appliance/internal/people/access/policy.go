@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 )
 
 // Policy has the settings of a tenant that decide which second factors work, apart from its rules.
@@ -73,7 +74,7 @@ func (p Policy) takesPasskey(k wire.Credential) bool {
 		return false
 	}
 	if !p.IsDraft {
-		return k.Passkey.Usable
+		return credential.IsAllowedPasskey(k)
 	}
 	return k.Passkey.RPID == p.Passkeys.RPID && !(k.Passkey.Synced && p.Passkeys.DeviceBound)
 }

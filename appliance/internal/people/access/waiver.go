@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -25,6 +26,7 @@ func (g *Gate) FindWaiver(ctx context.Context, list *wire.AccessRules, r Request
 	if a == nil || a.Waiver == nil || a.Person == nil || a.Person.ID != r.Person.ID {
 		return nil, err
 	}
+	isWorkingPass := func(k wire.Credential) bool { return credential.IsWorkingPassAt(k, time.Now()) }
 	if slices.ContainsFunc(a.Credentials, isWorkingPass) { // otherwise nobody would ask for it where a rule overrides the waiver
 		return nil, nil
 	}
@@ -49,8 +51,6 @@ func (g *Gate) hasLeftWaiverGroup(ctx context.Context, r Request) (bool, error) 
 	standings, err := g.Directory.FindStandings(ctx, r.Person, []directory.GroupSetting{setting})
 	return standings[group] == directory.NotMember, err
 }
-
-func isWorkingPass(k wire.Credential) bool { return k.Kind == wire.KindTemporaryPass && isUsableNow(k) }
 
 // readAccount returns nil if there is none.
 func (g *Gate) readAccount(ctx context.Context, name string) (*wire.Account, error) {

@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
@@ -24,10 +25,7 @@ var errUseAccountPage = &Refusal{Name: "use-account-page"}
 
 func mayMakeBackupCodes(account *wire.Account, device *wire.Credential, now time.Time) bool {
 	hasOtherFactor := slices.ContainsFunc(account.Credentials, func(k wire.Credential) bool {
-		if k.State == wire.StateSuspended { // otherwise a suspension would open this way
-			k.State = wire.StateActive
-		}
-		return IsLastingFactor(k)
+		return IsLastingFactor(credential.WithoutSuspension(k)) // otherwise a suspension would open this way
 	})
 	return !hasOtherFactor && device.State == wire.StateActive && now.Sub(device.AddedAt) < backupCodesPeriod
 }

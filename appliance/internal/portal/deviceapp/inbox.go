@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/naming"
 	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/appliance/internal/portal/push"
@@ -111,11 +112,10 @@ func newRequest(signIn wire.SignIn) request {
 }
 
 // IsLastingFactor reports whether a credential still gets its owner in after a browser has erased the app's storage.
+// Backup codes count, and so does a temporary pass.
 func IsLastingFactor(k wire.Credential) bool {
-	if k.State != wire.StateActive || k.Unused || IsWebApp(k) {
+	if !credential.Works(k) || IsWebApp(k) {
 		return false
 	}
-	return hasBackupCodes(k) || slices.Contains([]string{wire.KindAuthenticator, wire.KindDevice, wire.KindPhone, wire.KindPasskey}, k.Kind)
+	return credential.IsEverydayFactor(k) || credential.HasCodesLeft(k)
 }
-
-func hasBackupCodes(k wire.Credential) bool { return k.CodesLeft != nil && *k.CodesLeft > 0 }
