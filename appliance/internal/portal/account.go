@@ -27,6 +27,8 @@ type myAccount struct {
 	protection   *protection
 	enrolment    *enrolmentFlow
 	logout       *logoutFlow
+	admission    *admission
+	waivers      *waivers
 
 	Directory              *directory.Directory
 	EnrolWithPassword      bool
@@ -184,6 +186,15 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 	}
 }
 
+// addCreatedPasskey adds the passkey in the form, which the browser has created for the given sign-in.
+func (p *myAccount) addCreatedPasskey(w http.ResponseWriter, r *http.Request, signIn string) {
+	p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+		r.PostForm.Set("do", "add-created-passkey")
+		r.PostForm.Set("sign_in", signIn)
+		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
+	})(w, r)
+}
+
 // findObstacleToPhone returns the id of a text that says why a new number would get no code. Otherwise, it would stay unconfirmed.
 func (p *myAccount) findObstacleToPhone(r *http.Request, c accountChange) string {
 	if c.form.Get("do") != "add-phone" {
@@ -248,8 +259,8 @@ func (p *myAccount) beginStepUp(w http.ResponseWriter, r *http.Request, c accoun
 		continues = ""
 		carry.Set(ssoField, c.ID)
 	}
-	p.secondFactor.beginStep(w, r, step{
-		For: "account", Account: c.Account, Name: c.Name, Person: c.Person, Change: true, Continues: continues,
+	p.secondFactor.begin(w, r, stepRequest{
+		For: accountPurpose, Account: c.Account, Name: c.Name, Person: c.Person, Change: true, Continues: continues,
 		Carry: carry.Encode(), changeToSign: c.changeToSign(),
 	})
 }

@@ -10,10 +10,12 @@ import (
 )
 
 func (p *myAccount) addSessionRoutes() {
-	p.secondFactor.stepCallbacks["account"] = stepCallbacks{
-		onProved:    p.openSession,
-		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.sessions.leaveToStart(w, r) },
-	}
+	p.secondFactor.register(accountPurpose, purpose{
+		describe:     describeAccountStep,
+		offerInstead: p.offerWaiver,
+		onProved:     p.openSession,
+		onLeft:       func(w http.ResponseWriter, r *http.Request, _ stepRequest) { p.sessions.leaveToStart(w, r) },
+	})
 	if p.Directory != nil {
 		p.handleForm("/{$}", p.handlePasswordForm)
 	}
@@ -34,6 +36,20 @@ func (p *myAccount) addSessionRoutes() {
 	})
 }
 
+func describeAccountStep(stepRequest) terms {
+	return terms{
+		followsPassword:          true,
+		takesCodeForFirstPasskey: true,
+		opens:                    sessionWish{account: true, servesDetour: true},
+		page:                     pageTerms{addsFactors: true, endsAtHome: true},
+	}
+}
+
+// offerWaiver shows the offer to enrol after a password, but not for a step-up.
+func (p *myAccount) offerWaiver(w http.ResponseWriter, r *http.Request, s stepRequest, a *wire.Account) (answered bool) {
+	return !s.Change && p.waivers.offerEnrolment(w, r, s, a)
+}
+
 func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
 	person, said, status := p.people.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
 	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
@@ -45,27 +61,29 @@ func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
 	switch account, ok := p.people.findAccountOf(w, r, person); {
 	case !ok:
 	case renews:
-		p.secondFactor.beginStep(w, r, newRenewalStep(person, account))
+		p.secondFactor.begin(w, r, newRenewalStep(person, account))
 	case !p.EnrolWithPassword || !p.enrolment.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):
-		s := step{For: "account", Account: account, Name: person.Login, Person: newPersonRef(person)}
+		s := stepRequest{For: accountPurpose, Account: account, Name: person.Login, Person: newPersonRef(person)}
 		if wantsNewPassword(r) {
 			s.Fresh, s.Carry = true, "do="+doNewPassword
 		}
-		p.secondFactor.beginStep(w, r, s)
+		p.secondFactor.begin(w, r, s)
 	}
 }
 
 // openSession starts a session after a sign-in or a step-up. After a step-up, it also applies the change that was waiting.
-func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from step, by proof) {
+func (p *myAccount) openSession(
+	w http.ResponseWriter, r *http.Request, from stepRequest, by proof, _ *wire.Account,
+) {
 	a, err := p.Cluster.GetAccount(r.Context(), from.Account)
 	if err == nil && p.secondFactor.ReceiptsFor != "" && !isSpellingOf(from.Account, a) {
 		err = errors.New("a node has answered with another account, not the one that signed in")
 	}
 	if err != nil {
-		p.secondFactor.failStep(w, r, from, "reading an account", err)
+		p.admission.failStep(w, r, from, "reading an account", err)
 		return
 	}
-	d, ok := p.secondFactor.rules.requireAdmission(w, r, from, a) // a rule may have changed since the step began
+	d, ok := p.admission.require(w, r, from, a) // a rule may have changed since the step began
 	if !ok {
 		return
 	}
@@ -74,14 +92,14 @@ func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from ste
 	isValid := p.sessions.takeProof(w, r, &s, a, by)
 	if isValid && !meetsRules(d, a, a.FindSession(s.keyID)) {
 		page := messagePage{Title: "note.denied-by-rule.title", Body: errorFlash("problem.refused-by-rule").Sentences}
-		p.secondFactor.refuseStep(w, r, from, http.StatusForbidden, page)
+		p.admission.refuse(w, r, from, http.StatusForbidden, page)
 		return
 	}
 
 	form, _ := url.ParseQuery(from.Carry)
 	if form.Has(ssoField) && !isSessionListed(a, form.Get(ssoField)) { // the user has signed out while the page was open
 		p.tryToEndClusterSession(r.Context(), s.Account, s.ID)
-		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
 	}
 
@@ -117,6 +135,6 @@ func (p *myAccount) resumeNewcomerSignIn(w http.ResponseWriter, r *http.Request)
 	}
 
 	p.sessions.forgetNewcomer(w, r)
-	p.secondFactor.beginStep(w, r, step{For: "account", Account: n.Account, Name: n.Person.Login, Person: n.Person})
+	p.secondFactor.begin(w, r, stepRequest{For: accountPurpose, Account: n.Account, Name: n.Person.Login, Person: n.Person})
 	return true
 }

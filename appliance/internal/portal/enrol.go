@@ -15,7 +15,6 @@ import (
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
-	"strongroom.internal/appliance/internal/portal/oidc"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
@@ -28,14 +27,13 @@ type enrolmentFlow struct {
 	secondFactor *secondFactor
 	deviceSetup  *deviceSetup
 	protection   *protection
-	requests     *oidcRequests
+	rules        *accessRules
+	admission    *admission
 
-	OIDC              *oidc.Provider
-	EnrolWithPassword bool
-	PasskeyIsEnough   bool
+	PasskeyIsEnough bool
 
-	// A callback into a flow that is built later.
-	handleAccountChange func(http.ResponseWriter, *http.Request, accountChange)
+	// addPasskey is a callback that adds the form's passkey to the account of the browser's session.
+	addPasskey func(w http.ResponseWriter, r *http.Request, signIn string)
 }
 
 // enrolment is an authenticator app whose seed was shown, and that waits for its first code. It is sealed into the form.
@@ -62,27 +60,47 @@ func (p *enrolmentFlow) addEnrolRoutes() {
 	addRedrawer(p.site, "passkey", p.redrawPasskeyCreation)
 	p.handleForm("/enrol", p.handleFirstCode)
 	p.handleForm("/passkey", p.savePasskey)
-	p.secondFactor.stepCallbacks[firstProofStep] = stepCallbacks{
-		onProved: func(w http.ResponseWriter, r *http.Request, s step, by proof) {
-			if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err != nil {
-				p.showCallError(w, r, "reading an account", err)
-			} else {
-				p.finishEnrolment(w, r, a, issuedCodes{Login: s.Login, Enrolled: withPasskey, Proof: by})
-			}
-		},
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+
+	p.secondFactor.register(firstProofStep, purpose{
+		describe: describeFirstProofStep,
+		onProved: p.finishPasskeyEnrolment,
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
 			p.showUntriedPasskey(w, r, s.Account)
 		},
-	}
-	p.secondFactor.stepCallbacks[untriedPasskeyStep] = stepCallbacks{
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.tryFirstPasskey(w, r, s.Account) },
-	}
-	p.secondFactor.stepCallbacks[nextPasskeyStep] = stepCallbacks{
+	})
+	p.secondFactor.register(untriedPasskeyStep, purpose{
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) { p.tryFirstPasskey(w, r, s.Account) },
+	})
+	p.secondFactor.register(nextPasskeyStep, purpose{
+		describe: func(stepRequest) terms { return terms{skipsRules: true} },
 		onProved: p.saveWaitingPasskey,
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
 			p.leaveEnrolment(w, r, s.Account, enrolledPage)
 		},
+	})
+}
+
+// firstProofWish lets a first proof continue the browser's session, and sign in to the application that waits.
+var firstProofWish = sessionWish{accountIfSignedIn: true, servesDetour: true}
+
+func describeFirstProofStep(stepRequest) terms {
+	return terms{
+		skipsRules: true,
+		opens:      firstProofWish,
+		page:       pageTerms{title: "step.title.first-key", lead: "step.first-key", hidesLostWay: true},
 	}
+}
+
+// finishPasskeyEnrolment follows the first proof of an invitation's passkey.
+func (p *enrolmentFlow) finishPasskeyEnrolment(
+	w http.ResponseWriter, r *http.Request, s stepRequest, by proof, _ *wire.Account,
+) {
+	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
+	if err != nil {
+		p.showCallError(w, r, "reading an account", err)
+		return
+	}
+	p.finishEnrolment(w, r, a, issuedCodes{Login: s.Login, Enrolled: withPasskey, Proof: by})
 }
 
 // newAuthenticatorRequest returns the request that adds an authenticator app.
@@ -109,7 +127,7 @@ func (p *enrolmentFlow) redeemInvitation(w http.ResponseWriter, r *http.Request,
 		p.showMessage(w, r, http.StatusForbidden, usedInvitationPage)
 		return true
 	}
-	if !p.secondFactor.rules.requireEnrolmentAllowed(w, r, l) {
+	if !p.admission.requireEnrolmentAllowed(w, r, l) {
 		return false
 	}
 
@@ -184,7 +202,7 @@ func (p *enrolmentFlow) showSeed(w http.ResponseWriter, r *http.Request, e enrol
 func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page seedPage, said flash) {
 	var waits []string
 	if page.Link == "" { // an invited app doesn't wait
-		outlook := p.secondFactor.rules.readOutlook(r.Context(), page.Account)
+		outlook := p.rules.readOutlook(r.Context(), page.Account)
 		waits = letters.DescribeWaits(p.languageOf(r), outlook.Waits)
 	}
 
@@ -228,9 +246,9 @@ func (p *enrolmentFlow) requireSeedAllowed(
 	w http.ResponseWriter, r *http.Request, e enrolment, a *wire.Account,
 ) (ok bool) {
 	if l, isInvited := letters.ParseLink(e.Link); isInvited {
-		return p.secondFactor.rules.requireEnrolmentAllowed(w, r, l)
+		return p.admission.requireEnrolmentAllowed(w, r, l)
 	}
-	_, ok = p.secondFactor.rules.requireAdmission(w, r, step{For: "account", Account: e.Account, Person: e.Person}, a)
+	_, ok = p.admission.require(w, r, stepRequest{For: accountPurpose, Account: e.Account, Person: e.Person}, a)
 	return ok
 }
 
@@ -271,12 +289,14 @@ func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e
 	}
 	var answer *wire.Answer
 	var key keyRef
-	begin := p.secondFactor.describeSignIn(r)
+	begin := describeSignIn(r, p.languageOf(r))
 	begin.Purpose, begin.Device.Kind = wire.PurposeChange, push.CodelessKind
 	if a.Sessions != nil { // older nodes may not know the field
-		begin.Service = p.secondFactor.nameServiceOfStep(r, step{})
+		begin.Service = nameOwnService(p.languageOf(r))
 	}
-	begin.Session, key = p.sessions.requestSessions(w, r, a, step{For: firstProofStep, Person: e.Person})
+	wish := firstProofWish
+	wish.password = e.Person.Password
+	begin.Session, key = p.sessions.requestSessions(w, r, a, wish)
 	in, _, err := p.secondFactor.beginSignIn(r, e.Account, begin)
 	if err == nil {
 		q.SignIn, q.Credential = in.ID, e.Credential

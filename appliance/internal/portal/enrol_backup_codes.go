@@ -74,7 +74,7 @@ func (p *enrolmentFlow) showIssuedCodes(w http.ResponseWriter, r *http.Request) 
 		v.Flow = p.protection.offerFirstPhone(w, r, a, issued.Proof)
 	}
 	if issued.Enrolled != "" && (v.Flow != "" || p.hasPlaceToReturnTo(w, r)) { // enrolledPage won't follow
-		v.Outlook = p.secondFactor.rules.describeAfterEnrolment(r, issued.Account)
+		v.Outlook = p.rules.describeAfterEnrolment(r, issued.Account)
 	}
 
 	heading := p.languageOf(r).Text("backup-codes.file", "name", issued.Login)
@@ -108,7 +108,7 @@ func (p *enrolmentFlow) leaveEnrolment(w http.ResponseWriter, r *http.Request, a
 		return
 	}
 
-	outlook := p.secondFactor.rules.readOutlookAfterEnrolment(r.Context(), account)
+	outlook := p.rules.readOutlookAfterEnrolment(r.Context(), account)
 	if outlook.LacksCodesForGateway() {
 		done = notePage("note.app-needed")
 	} else if outlook.NeedsNewPassword {

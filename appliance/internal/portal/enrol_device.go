@@ -17,8 +17,8 @@ import (
 // deviceSetup serves the device's app, and leads people to it.
 type deviceSetup struct {
 	*site
-	people       *people
-	secondFactor *secondFactor
+	people *people
+	rules  *accessRules
 
 	app *deviceapp.App
 }
@@ -120,7 +120,7 @@ func (p *deviceSetup) showDeviceSetup(w http.ResponseWriter, r *http.Request, pa
 
 	p.renderPage(w, r, view{
 		Page: "device-setup", Title: "device-setup.title", State: page,
-		Outlook: p.secondFactor.rules.describeDeviceWaits(r, page),
+		Outlook: p.rules.describeDeviceWaits(r, page),
 		Data: map[string]any{
 			"Login": page.Login, "Link": page.Link, "QR": p.URL + page.Link, "IsInvitation": page.Account == "",
 		},

@@ -100,7 +100,7 @@ func (p *enrolmentFlow) readInvitationState(r *http.Request) (state invitationSt
 
 	state.IsOver = !hasInvitation(a, p.readInvitationToken(l))
 	if !state.IsOver && r.PostForm.Has("outlook") {
-		outlook := p.secondFactor.rules.readOutlook(r.Context(), l.Account)
+		outlook := p.rules.readOutlook(r.Context(), l.Account)
 		state.Outlook = letters.DescribeBeforeEnrolment(p.languageOf(r), outlook)
 	}
 	return state
@@ -133,7 +133,9 @@ func (p *enrolmentFlow) saveNextPasskey(w http.ResponseWriter, r *http.Request, 
 		p.leaveEnrolment(w, r, c.Account, enrolledPage)
 	case problemName(err) == "step-up" && r.URL.Path == "/passkey":
 		carry, _ := json.Marshal(waitingPasskey{c, response}) // strings and times
-		p.secondFactor.beginStep(w, r, step{For: nextPasskeyStep, Account: c.Account, Name: c.Login, Change: true, Carry: string(carry)})
+		p.secondFactor.begin(w, r, stepRequest{
+			For: nextPasskeyStep, Account: c.Account, Name: c.Login, Change: true, Carry: string(carry),
+		})
 	default:
 		p.showPasskeyCreation(w, r, c, p.explainPasskeyRefusal(err))
 	}
@@ -145,7 +147,9 @@ type waitingPasskey struct {
 	Response string
 }
 
-func (p *enrolmentFlow) saveWaitingPasskey(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *enrolmentFlow) saveWaitingPasskey(
+	w http.ResponseWriter, r *http.Request, s stepRequest, by proof, _ *wire.Account,
+) {
 	var waiting waitingPasskey
 	_ = json.Unmarshal([]byte(s.Carry), &waiting) // saveNextPasskey has written it
 	waiting.Creation.StepUp = by.StepUp

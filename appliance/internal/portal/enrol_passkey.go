@@ -95,7 +95,7 @@ func (c passkeyCreation) leadsToBackupCodes(a *wire.Account) bool {
 
 func (p *enrolmentFlow) showUntriedPasskey(w http.ResponseWriter, r *http.Request, account string) {
 	v := view{Page: "untried-passkey", Title: "enrolled.passkey.title"}
-	p.secondFactor.showRefusal(w, r, step{For: untriedPasskeyStep, Account: account, Back: p.URL}, v)
+	p.admission.showRefusal(w, r, stepRequest{For: untriedPasskeyStep, Account: account, Back: p.URL}, v)
 }
 
 func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
@@ -115,17 +115,13 @@ func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
 	case c.StepUp != "":
 		p.saveNextPasskey(w, r, c, response)
 	case invited:
-		if p.secondFactor.rules.requireEnrolmentAllowed(w, r, l) {
+		if p.admission.requireEnrolmentAllowed(w, r, l) {
 			q := wire.NewCredential{Name: c.Name, Invitation: p.readInvitationToken(l)}
 			q.Passkey = &wire.NewPasskey{SignIn: c.SignIn, Response: response}
 			p.saveFirstPasskey(w, r, c, q)
 		}
 	default:
-		p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
-			r.PostForm.Set("do", "add-created-passkey")
-			r.PostForm.Set("sign_in", c.SignIn)
-			p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
-		})(w, r)
+		p.addPasskey(w, r, c.SignIn)
 	}
 }
 
@@ -152,7 +148,7 @@ func (p *enrolmentFlow) saveFirstPasskey(w http.ResponseWriter, r *http.Request,
 }
 
 func (p *enrolmentFlow) tryFirstPasskey(w http.ResponseWriter, r *http.Request, account string) {
-	p.secondFactor.beginStep(w, r, step{For: firstProofStep, Account: account, Change: true, NoCodes: true})
+	p.secondFactor.begin(w, r, stepRequest{For: firstProofStep, Account: account, Change: true, NoCodes: true})
 }
 
 // explainPasskeyRefusal says why a new passkey wasn't added.

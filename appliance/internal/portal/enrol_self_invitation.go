@@ -53,18 +53,18 @@ func (p *accessRules) decideEnrolment(ctx context.Context, name string, from net
 
 // requireEnrolmentAllowed applies the rules to a selfInvitation again, because they, the groups or the address may
 // have changed. Other links pass. l must be known to be genuine. Unless ok, it has answered.
-func (p *accessRules) requireEnrolmentAllowed(w http.ResponseWriter, r *http.Request, l letters.Link) (ok bool) {
+func (p *admission) requireEnrolmentAllowed(w http.ResponseWriter, r *http.Request, l letters.Link) (ok bool) {
 	if !l.IsSealed() {
 		return true
 	}
 
-	d, err := p.decideEnrolment(r.Context(), l.Account, access.AddressOf(r.Context()))
+	d, err := p.rules.decideEnrolment(r.Context(), l.Account, access.AddressOf(r.Context()))
 	switch {
 	case err != nil:
 		p.showCallError(w, r, "applying the access rules", err)
 	case d.Cause != access.NotRefused:
 		d.IsOfAccountChange = true
-		p.refuseEntrant(w, r, step{For: "account", Account: l.Account, Login: l.Account}, d)
+		p.refuseEntrant(w, r, stepRequest{For: accountPurpose, Account: l.Account, Login: l.Account}, d)
 	}
 	return err == nil && d.Cause == access.NotRefused
 }

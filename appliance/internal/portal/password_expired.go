@@ -8,6 +8,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // expiredPasswords lets people change a password that has expired.
@@ -16,8 +17,11 @@ type expiredPasswords struct {
 	people       *people
 	secondFactor *secondFactor
 	singleSignOn *singleSignOn
+	admission    *admission
+	waivers      *waivers
 
 	Directory              *directory.Directory
+	OIDC                   *oidc.Provider
 	ChangeExpiredPasswords bool
 }
 
@@ -43,11 +47,33 @@ func (p *expiredPasswords) addRenewalRoutes() {
 	if !p.ChangeExpiredPasswords {
 		return
 	}
-	p.secondFactor.stepCallbacks[renewalPurpose] = stepCallbacks{
-		onProved:    p.openRenewal,
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.leaveRenewal(w, r, s.Carry, ssoPasswordPage{}) },
-	}
+	p.secondFactor.register(renewalPurpose, purpose{
+		describe:     p.describeRenewalStep,
+		offerInstead: p.waivers.offerEnrolment,
+		onProved:     p.openRenewal,
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
+			p.leaveRenewal(w, r, s.Carry, ssoPasswordPage{})
+		},
+	})
 	p.handleForm(renewalPath, p.handleRenewalForm)
+}
+
+// describeRenewalStep returns the terms of the step before a new password. Its proof opens the session that the
+// interrupted sign-in would have opened, but the browser gets that session's cookie only after the new password.
+func (p *expiredPasswords) describeRenewalStep(s stepRequest) terms {
+	t := terms{opens: sessionWish{account: true}}
+	if s.Carry != "" {
+		q := requestOfStep(s)
+		t = describeRequestStep(q)
+		if p.OIDC != nil { // a portal with other settings may have begun the step
+			t.loggedAs = p.OIDC.ServiceName(q)
+		}
+	}
+
+	t.changesAccount = true
+	t.followsPassword = true
+	t.page.whyFactor = "new-password.needs-factor"
+	return t
 }
 
 // leaveRenewal goes back to the page that has asked for the password. carry is that of the renewal's step.
@@ -56,11 +82,13 @@ func (p *expiredPasswords) leaveRenewal(w http.ResponseWriter, r *http.Request, 
 		p.redirectHome(w, r, page.said)
 		return
 	}
-	page.request = requestOfStep(step{Carry: carry})
+	page.request = requestOfStep(stepRequest{Carry: carry})
 	p.singleSignOn.showSSOPasswordPage(w, r, page)
 }
 
-func (p *expiredPasswords) openRenewal(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *expiredPasswords) openRenewal(
+	w http.ResponseWriter, r *http.Request, s stepRequest, by proof, _ *wire.Account,
+) {
 	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 	if err != nil {
 		p.showCallError(w, r, "reading an account", err)
@@ -108,12 +136,12 @@ func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Requ
 func (p *expiredPasswords) requireRenewalAllowed(
 	w http.ResponseWriter, r *http.Request, renewal passwordRenewal, a *wire.Account,
 ) (ok bool) {
-	s := step{For: renewalPurpose, Account: renewal.Account, Person: renewal.Person, Carry: renewal.Carry}
+	s := stepRequest{For: renewalPurpose, Account: renewal.Account, Person: renewal.Person, Carry: renewal.Carry}
 	if q := requestOfStep(s); s.Carry != "" {
 		s.Back = q.Origin()
 	}
 
-	d, ok := p.secondFactor.rules.requireAdmission(w, r, s, a)
+	d, ok := p.admission.require(w, r, s, a)
 	if ok && !meetsRules(d, a, &wire.Session{Method: renewal.Proof.Method, Credential: renewal.Proof.Credential}) {
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
 		return false

@@ -29,25 +29,25 @@ func (p *expiredPasswords) resumeSignIn(
 	isKept := p.reportNewPasswordAndKeepSession(r.Context(), renewal, next.Person.Password)
 	if !isKept || !p.canRenewalFinishStep(w, r, renewal, next) {
 		next.Notice = changedText
-		p.secondFactor.beginStep(w, r, next)
+		p.secondFactor.begin(w, r, next)
 		return
 	}
 
 	by := renewal.Proof
 	by.StepUp = "" // the form may have been open for long, so a change to the account needs a fresh proof
-	if next.For == "account" {
+	if next.For == accountPurpose {
 		p.storeFlash(w, r, infoFlash(changedText))
 	}
-	p.secondFactor.stepCallbacks[next.For].onProved(w, r, next, by)
+	p.secondFactor.reuseProof(w, r, next, by)
 }
 
 // newStepAfterRenewal returns the step that the person would have got with a password that works.
-func (p *expiredPasswords) newStepAfterRenewal(renewal passwordRenewal, person directory.Person) step {
+func (p *expiredPasswords) newStepAfterRenewal(renewal passwordRenewal, person directory.Person) stepRequest {
 	if renewal.Carry == "" {
-		return step{For: "account", Account: renewal.Account, Name: person.Login, Person: newPersonRef(person)}
+		return stepRequest{For: accountPurpose, Account: renewal.Account, Name: person.Login, Person: newPersonRef(person)}
 	}
 
-	q := requestOfStep(step{Carry: renewal.Carry})
+	q := requestOfStep(stepRequest{Carry: renewal.Carry})
 	q.Account, q.Subject, q.Name = renewal.Account, person.ID, person.Login
 	q.Session = oidc.Session{PasswordSet: person.PasswordSet}
 	return p.singleSignOn.requests.newStepOfRequest(q, newPersonRef(person))
@@ -69,10 +69,10 @@ func (p *expiredPasswords) reportNewPasswordAndKeepSession(
 
 // canRenewalFinishStep reports whether the step takes the renewal's proof, and the cluster still has its session.
 func (p *expiredPasswords) canRenewalFinishStep(
-	w http.ResponseWriter, r *http.Request, renewal passwordRenewal, next step,
+	w http.ResponseWriter, r *http.Request, renewal passwordRenewal, next stepRequest,
 ) bool {
 	kind := wire.SessionSSO
-	if next.For == "account" {
+	if next.For == accountPurpose {
 		kind = wire.SessionAccount
 	}
 

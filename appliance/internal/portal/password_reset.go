@@ -17,7 +17,7 @@ import (
 // passwordResetFlow lets a device set a new password in the directory.
 type passwordResetFlow struct {
 	*site
-	secondFactor *secondFactor
+	rules *accessRules
 
 	Directory     *directory.Directory
 	PasswordReset *directory.Delegation
@@ -116,7 +116,7 @@ func (p *passwordResetFlow) beginPasswordReset(ctx context.Context, call devicea
 	if _, err := p.findPersonToReset(ctx, call.Account, call.Device); err != nil {
 		return nil, err
 	}
-	q := p.secondFactor.describeSignIn(call.Request)
+	q := describeSignIn(call.Request, p.languageOf(call.Request))
 	q.Purpose, q.Service, q.Device.ID = wire.PurposePasswordReset, deviceapp.NewPasswordService, call.Device.ID
 	in, err := p.Cluster.BeginSignIn(ctx, call.Account.Account, q)
 	if err != nil {
@@ -197,7 +197,7 @@ func (p *passwordResetFlow) setPassword(ctx context.Context, call deviceapp.Call
 		return nil, errResetOver
 	}
 
-	rules, err := p.secondFactor.rules.gate.FindRulesOf(ctx, a)
+	rules, err := p.rules.gate.FindRulesOf(ctx, a)
 	if err != nil {
 		return nil, err
 	}

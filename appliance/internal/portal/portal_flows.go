@@ -32,6 +32,7 @@ type flows struct {
 	prompt           *promptFlow
 	notices          *notices
 	rules            *accessRules
+	admission        *admission
 	waivers          *waivers
 }
 
@@ -39,28 +40,42 @@ type flows struct {
 func newFlows(c Config) *flows {
 	f := &flows{site: newSite(c)}
 	f.site.keptPages = &keptPages{site: f.site, redrawers: map[string]func(http.ResponseWriter, *http.Request, keptPage){}}
+
 	f.people = &people{site: f.site, Directory: c.Directory, StripDomains: c.StripDomains}
 	f.detours = &detours{site: f.site, OIDC: c.OIDC}
-	f.sessions = &sessions{
+	f.rules = newAccessRules(c, f)
+	f.ssoSessions = &ssoSessions{
 		site:      f.site,
 		people:    f.people,
-		detours:   f.detours,
 		Directory: c.Directory,
 		OIDC:      c.OIDC,
 	}
-	f.secondFactor = &secondFactor{
-		site:          f.site,
-		people:        f.people,
-		detours:       f.detours,
-		sessions:      f.sessions,
-		Watcher:       c.Watcher,
-		ReceiptsFor:   c.ReceiptsFor,
-		LogPolicy:     c.LogPolicy,
-		openSignIns:   &openSignIns{site: f.site},
-		signIns:       &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
-		stepCallbacks: map[string]stepCallbacks{},
+	f.sessions = &sessions{
+		site:        f.site,
+		people:      f.people,
+		detours:     f.detours,
+		rules:       f.rules,
+		ssoSessions: f.ssoSessions,
+		Directory:   c.Directory,
+		OIDC:        c.OIDC,
 	}
-	f.deviceSetup = &deviceSetup{site: f.site, people: f.people, secondFactor: f.secondFactor}
+
+	registered := purposes{}
+	f.admission = &admission{site: f.site, people: f.people, rules: f.rules, purposes: registered}
+	f.secondFactor = &secondFactor{
+		site:        f.site,
+		people:      f.people,
+		sessions:    f.sessions,
+		admission:   f.admission,
+		Watcher:     c.Watcher,
+		ReceiptsFor: c.ReceiptsFor,
+		LogPolicy:   c.LogPolicy,
+		purposes:    registered,
+		openSignIns: &openSignIns{site: f.site, detours: f.detours, purposes: registered},
+		signIns:     &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
+	}
+
+	f.deviceSetup = &deviceSetup{site: f.site, people: f.people, rules: f.rules}
 	f.deviceSetup.app = newDeviceApp(c, f.deviceSetup, f.secondFactor)
 	f.phoneNumbers = &phoneNumbers{site: f.site, CanReachPhone: c.CanReachPhone}
 	f.protection = &protection{
@@ -70,26 +85,27 @@ func newFlows(c Config) *flows {
 		phoneNumbers:  f.phoneNumbers,
 		WebhookSecret: c.WebhookSecret,
 	}
-	f.requests = &oidcRequests{site: f.site, secondFactor: f.secondFactor, OIDC: c.OIDC}
 	f.enrolment = &enrolmentFlow{
+		site:            f.site,
+		people:          f.people,
+		detours:         f.detours,
+		sessions:        f.sessions,
+		secondFactor:    f.secondFactor,
+		deviceSetup:     f.deviceSetup,
+		protection:      f.protection,
+		rules:           f.rules,
+		admission:       f.admission,
+		PasskeyIsEnough: c.PasskeyIsEnough,
+	}
+
+	f.requests = &oidcRequests{
 		site:              f.site,
-		people:            f.people,
-		detours:           f.detours,
-		sessions:          f.sessions,
-		secondFactor:      f.secondFactor,
-		deviceSetup:       f.deviceSetup,
-		protection:        f.protection,
-		requests:          f.requests,
+		admission:         f.admission,
+		enrolment:         f.enrolment,
 		OIDC:              c.OIDC,
 		EnrolWithPassword: c.EnrolWithPassword,
-		PasskeyIsEnough:   c.PasskeyIsEnough,
 	}
-	f.ssoSessions = &ssoSessions{
-		site:      f.site,
-		people:    f.people,
-		Directory: c.Directory,
-		OIDC:      c.OIDC,
-	}
+	f.waivers = newWaivers(c, f)
 	f.logout = &logoutFlow{
 		site:        f.site,
 		detours:     f.detours,
@@ -98,6 +114,34 @@ func newFlows(c Config) *flows {
 		ssoSessions: f.ssoSessions,
 		OIDC:        c.OIDC,
 	}
+	f.singleSignOn = &singleSignOn{
+		site:                   f.site,
+		people:                 f.people,
+		secondFactor:           f.secondFactor,
+		requests:               f.requests,
+		ssoSessions:            f.ssoSessions,
+		rules:                  f.rules,
+		admission:              f.admission,
+		OIDC:                   c.OIDC,
+		StripDomains:           c.StripDomains,
+		ChangeExpiredPasswords: c.ChangeExpiredPasswords,
+	}
+	f.tokens = &tokenEndpoints{site: f.site, people: f.people, ssoSessions: f.ssoSessions, rules: f.rules, OIDC: c.OIDC}
+	f.prompt = &promptFlow{
+		site:         f.site,
+		people:       f.people,
+		detours:      f.detours,
+		secondFactor: f.secondFactor,
+		requests:     f.requests,
+		singleSignOn: f.singleSignOn,
+		tokens:       f.tokens,
+		rules:        f.rules,
+		admission:    f.admission,
+		waivers:      f.waivers,
+		OIDC:         c.OIDC,
+		ReceiptsFor:  c.ReceiptsFor,
+	}
+
 	f.myAccount = &myAccount{
 		site:                   f.site,
 		people:                 f.people,
@@ -109,27 +153,22 @@ func newFlows(c Config) *flows {
 		protection:             f.protection,
 		enrolment:              f.enrolment,
 		logout:                 f.logout,
+		admission:              f.admission,
+		waivers:                f.waivers,
 		Directory:              c.Directory,
 		EnrolWithPassword:      c.EnrolWithPassword,
 		ChangeExpiredPasswords: c.ChangeExpiredPasswords,
 		PasskeyIsEnough:        c.PasskeyIsEnough,
 	}
-	f.singleSignOn = &singleSignOn{
-		site:                   f.site,
-		people:                 f.people,
-		secondFactor:           f.secondFactor,
-		requests:               f.requests,
-		enrolment:              f.enrolment,
-		ssoSessions:            f.ssoSessions,
-		OIDC:                   c.OIDC,
-		StripDomains:           c.StripDomains,
-		ChangeExpiredPasswords: c.ChangeExpiredPasswords,
-	}
+
 	f.expiredPasswords = &expiredPasswords{
 		site:                   f.site,
 		people:                 f.people,
 		secondFactor:           f.secondFactor,
 		singleSignOn:           f.singleSignOn,
+		admission:              f.admission,
+		waivers:                f.waivers,
+		OIDC:                   c.OIDC,
 		Directory:              c.Directory,
 		ChangeExpiredPasswords: c.ChangeExpiredPasswords,
 	}
@@ -141,6 +180,14 @@ func newFlows(c Config) *flows {
 		myAccount:        f.myAccount,
 		expiredPasswords: f.expiredPasswords,
 	}
+	f.passwordReset = &passwordResetFlow{
+		site:          f.site,
+		rules:         f.rules,
+		Directory:     c.Directory,
+		PasswordReset: c.PasswordReset,
+		app:           f.deviceSetup.app,
+	}
+
 	f.recovery = &recoveryFlow{
 		site:         f.site,
 		people:       f.people,
@@ -148,31 +195,11 @@ func newFlows(c Config) *flows {
 		StripDomains: c.StripDomains,
 		app:          f.deviceSetup.app,
 	}
-	f.passwordReset = &passwordResetFlow{
-		site:          f.site,
-		secondFactor:  f.secondFactor,
-		Directory:     c.Directory,
-		PasswordReset: c.PasswordReset,
-		app:           f.deviceSetup.app,
-	}
 	f.veto = &vetoFlow{
 		site:         f.site,
 		people:       f.people,
 		Directory:    c.Directory,
 		StripDomains: c.StripDomains,
-	}
-	f.tokens = &tokenEndpoints{site: f.site, people: f.people, ssoSessions: f.ssoSessions, OIDC: c.OIDC}
-	f.prompt = &promptFlow{
-		site:         f.site,
-		people:       f.people,
-		detours:      f.detours,
-		secondFactor: f.secondFactor,
-		requests:     f.requests,
-		enrolment:    f.enrolment,
-		singleSignOn: f.singleSignOn,
-		tokens:       f.tokens,
-		OIDC:         c.OIDC,
-		ReceiptsFor:  c.ReceiptsFor,
 	}
 	f.notices = &notices{
 		site:              f.site,
@@ -180,11 +207,11 @@ func newFlows(c Config) *flows {
 		Mail:              c.Mail,
 		WebhookSecret:     c.WebhookSecret,
 		people:            f.people,
+		rules:             f.rules,
 		denialMails:       ratelimit.New(),
 		composeNoticeMail: c.composeNoticeMail,
 	}
-	f.rules = newAccessRules(c, f)
-	f.waivers = newWaivers(c, f)
+
 	f.setCallbacks()
 	return f
 }
@@ -192,13 +219,8 @@ func newFlows(c Config) *flows {
 // setCallbacks connects flows to those that are built after them.
 // Call it once all are built: a method value keeps the pointer that it was taken from.
 func (f *flows) setCallbacks() {
-	f.secondFactor.rules, f.sessions.rules, f.tokens.rules = f.rules, f.rules, f.rules
-	f.notices.rules = f.rules
-	f.secondFactor.waivers = f.waivers
-	f.site.findDetour = f.detours.readDetour
+	f.site.findDetour = f.detours.describeDetour
 	f.site.keptPages.hasSessionEnded = f.sessions.hasSessionEnded
-	f.sessions.readSSOSession = f.ssoSessions.readSSOSession
 	f.sessions.resumePrompt = f.prompt.resumePrompt
-	f.secondFactor.reopenPrompt = f.prompt.reopenPrompt
-	f.enrolment.handleAccountChange = f.myAccount.handleAccountChange
+	f.enrolment.addPasskey = f.myAccount.addCreatedPasskey
 }

@@ -1,11 +1,9 @@
 package portal
 
 import (
-	"context"
 	"net/http"
 	"strings"
 
-	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
@@ -28,7 +26,6 @@ func newSite(c Config) *site {
 		offersNewPassword:   c.ChangeExpiredPasswords,
 		hasKeyInModule:      func() bool { return c.OIDC != nil && c.OIDC.Keys.IsInModule() },
 		chooseLanguage:      c.chooseLanguage,
-		nameService:         c.OIDC.ServiceName,
 	}
 }
 
@@ -40,9 +37,7 @@ func newGuard(c Config, isHTTPS bool) *guard.Guard {
 
 func newAccessRules(c Config, f *flows) *accessRules {
 	gate := &access.Gate{Cluster: c.Cluster, Directory: c.Directory, StripDomains: c.StripDomains}
-	return &accessRules{
-		site: f.site, secondFactor: f.secondFactor, gate: gate, applications: c.ListApplications(), gateways: c.Gateways,
-	}
+	return &accessRules{site: f.site, gate: gate, applications: c.ListApplications(), gateways: c.Gateways}
 }
 
 func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.App {
@@ -52,12 +47,8 @@ func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.
 		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
 		MarkBrowser: steps.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
 		CanChangePassword: c.ChangeExpiredPasswords,
-		AdmitInvitation: func(ctx context.Context, account string, token wire.Secret) (wire.Secret, error) {
-			return steps.rules.admitDeviceInvitation(ctx, account, token) // the rules are built later
-		},
-		DescribeOutlook: func(r *http.Request, account string) []string {
-			return steps.rules.describeAfterEnrolment(r, account)
-		},
+		AdmitInvitation:   setup.rules.admitDeviceInvitation,
+		DescribeOutlook:   setup.rules.describeAfterEnrolment,
 		ChargeAttempt: func(r *http.Request) (func(), bool) {
 			return setup.guard.ChargeLink(r, "invitation")
 		},
@@ -66,7 +57,8 @@ func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.
 
 func newWaivers(c Config, f *flows) *waivers {
 	return &waivers{
-		site: f.site, secondFactor: f.secondFactor, rules: f.rules, requests: f.requests, enrolment: f.enrolment,
+		site: f.site, rules: f.rules, sessions: f.sessions, admission: f.admission, enrolment: f.enrolment,
+		requests: f.requests, purposes: f.secondFactor.purposes,
 		Directory: c.Directory, Mail: c.Mail, sender: c.sender(),
 	}
 }

@@ -14,16 +14,16 @@ import (
 // sessions keeps a browser's session on "my account", and leads a browser without one to where it can go on.
 type sessions struct {
 	*site
-	people  *people
-	detours *detours
-	rules   *accessRules
+	people      *people
+	detours     *detours
+	rules       *accessRules
+	ssoSessions *ssoSessions
 
 	Directory *directory.Directory
 	OIDC      *oidc.Provider
 
-	// Callbacks into flows that are built later.
-	resumePrompt   http.HandlerFunc
-	readSSOSession func(http.ResponseWriter, *http.Request) (_ ssoSession, ok bool)
+	// A callback into a flow that is built later.
+	resumePrompt http.HandlerFunc
 }
 
 // session is a person on "my account". Its cookie leads to the cluster's session, which is compared with the directory on each request.
@@ -60,6 +60,9 @@ func (p *sessions) hasSessionEnded(w http.ResponseWriter, r *http.Request, ref s
 }
 
 const sessionLifetime = 30 * time.Minute
+
+// accountPurpose names the step that opens a session, or gives it a fresh proof.
+const accountPurpose = "account"
 
 func (p *sessions) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
 	ok = p.unseal(p.bindToBrowser(w, r, sessionCookie), p.readCookie(r, sessionCookie), &s)

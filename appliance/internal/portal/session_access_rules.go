@@ -13,10 +13,9 @@ import (
 )
 
 // accessRules applies the tenant's rules and a client's allowed_groups: before a second factor is asked for, to each page of
-// "my account", and to each token.
+// "my account", and to each token. It only decides: admission answers the browser.
 type accessRules struct {
 	*site
-	secondFactor *secondFactor
 
 	gate         *access.Gate
 	applications []access.Application

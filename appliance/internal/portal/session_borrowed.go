@@ -13,7 +13,7 @@ const ssoField = "sso"
 // borrowSSOSession returns the browser's single sign-on session as one for "My account". It has no step-up, so changes
 // ask for a second factor. It gets no cookie of its own, so it ends with single sign-on.
 func (p *sessions) borrowSSOSession(w http.ResponseWriter, r *http.Request) (_ session, ok bool) {
-	sso, ok := p.readSSOSession(w, r)
+	sso, ok := p.ssoSessions.readSSOSession(w, r)
 	if !ok || sso.keyID == "" || sso.Method == wire.Waived || p.Directory == nil {
 		return session{}, false
 	}

@@ -56,6 +56,15 @@ func (p *detours) readDetour(w http.ResponseWriter, r *http.Request) (d detour, 
 	return d, ok && p.OIDC.FindClient(d.Request.Client) != nil
 }
 
+// describeDetour returns the name and the origin of the service whose request waits.
+func (p *detours) describeDetour(w http.ResponseWriter, r *http.Request) (service, origin string, ok bool) {
+	d, ok := p.readDetour(w, r)
+	if !ok {
+		return "", "", false
+	}
+	return p.OIDC.ServiceName(d.Request), d.Request.Origin(), true
+}
+
 func (p *detours) storeDetour(w http.ResponseWriter, r *http.Request, d detour) {
 	p.setDetourCookies(w, r, p.seal(p.bindToBrowser(w, r, detourCookie), d.Began.Add(detourLifetime), d))
 }

@@ -72,34 +72,48 @@ func (p *site) tryToEndClusterSession(ctx context.Context, account, id string) {
 	}
 }
 
-// requestSessions draws the key of a step's sign-in, and says what its proof is to open. It returns nothing below feature level 6.
-func (p *sessions) requestSessions(w http.ResponseWriter, r *http.Request, a *wire.Account, s step) (*wire.NewSession, keyRef) {
+// sessionWish says which sessions the proof of a sign-in is to open. The zero value opens none.
+type sessionWish struct {
+	account           bool          // one on "My account"
+	accountIfSignedIn bool          // likewise, but only in a browser that has one, or has given a newcomer's password
+	tokensFor         *oidc.Request // one that gives this request its token
+	servesDetour      bool          // one that gives a token to the request of the browser's detour, if there is any
+
+	continues string                 // the id of the session on "My account" that steps up
+	password  directory.PasswordMark // of the password that was checked; zero if none was
+}
+
+// requestSessions draws the key of a sign-in, and says what its proof is to open. It returns nothing below feature
+// level 6.
+func (p *sessions) requestSessions(
+	w http.ResponseWriter, r *http.Request, a *wire.Account, wish sessionWish,
+) (*wire.NewSession, keyRef) {
 	if a.Sessions == nil {
 		return nil, keyRef{}
 	}
-	key, password := keyRef{Salt: rand.Text()}, s.Person.Password
+
+	key, password := keyRef{Salt: rand.Text()}, wish.password
 	q := &wire.NewSession{Key: p.guard.DeriveSessionKey(w, r, key.Salt).PublicKey()}
-	accountUse := wire.SessionUse{Kind: wire.SessionAccount, Minutes: int(sessionLifetime.Minutes()), Continues: s.Continues}
+	addAccountUse := func(continues string) {
+		use := wire.SessionUse{Kind: wire.SessionAccount, Minutes: int(sessionLifetime.Minutes()), Continues: continues}
+		q.Uses = append(q.Uses, use)
+	}
 	addTokenUse := func(use wire.SessionUse) { q.Uses, key.TokenKind = append(q.Uses, use), use.Kind }
-	switch s.For {
-	case "prompt":
-		addTokenUse(p.chooseTokenUse(requestOfStep(s)))
-	case "account":
-		q.Uses = append(q.Uses, accountUse)
-	case renewalPurpose: // the browser gets the session's cookie only after the new password
-		if s.Carry == "" {
-			q.Uses = append(q.Uses, accountUse)
-		} else {
-			addTokenUse(p.chooseTokenUse(requestOfStep(s)))
-		}
-	case firstProofStep:
+
+	switch {
+	case wish.tokensFor != nil:
+		addTokenUse(p.chooseTokenUse(*wish.tokensFor))
+	case wish.account:
+		addAccountUse(wish.continues)
+	case wish.accountIfSignedIn:
 		if former, ok := p.findSessionForFirstProof(w, r, a); ok {
-			accountUse.Continues, password = former.ID, former.Person.Password
-			q.Uses = append(q.Uses, accountUse)
+			addAccountUse(former.ID)
+			password = former.Person.Password
 		}
 	}
-	servesDetour := s.For == "account" || s.For == firstProofStep
-	if d, ok := p.detours.readDetour(w, r); ok && servesDetour && strings.EqualFold(d.Request.Account, a.Account) {
+
+	d, hasDetour := p.detours.readDetour(w, r)
+	if hasDetour && wish.servesDetour && strings.EqualFold(d.Request.Account, a.Account) {
 		use := p.chooseTokenUse(d.Request)
 		if earlier := a.FindSession(p.findKeyID(w, r, d.Proof.Key, use.Kind)); earlier != nil {
 			use.Continues = earlier.ID
@@ -107,6 +121,7 @@ func (p *sessions) requestSessions(w http.ResponseWriter, r *http.Request, a *wi
 		addTokenUse(use)
 		password = cmp.Or(password, d.Person.Password)
 	}
+
 	if password == (directory.PasswordMark{}) {
 		password = p.people.markPasswordOfOwner(r.Context(), a, q)
 	}

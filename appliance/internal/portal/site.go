@@ -19,7 +19,6 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/people/texts"
-	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // site is what every flow embeds: pages, flash messages, languages, seals, tickets and the tenant's policy.
@@ -44,9 +43,8 @@ type site struct {
 	translatedPages     sync.Map     // by page and language
 
 	chooseLanguage func(preferenceLists ...string) texts.Language
-	// With these, each page leads back to the service whose request waits. Call nameService only if there is a detour.
-	findDetour  func(http.ResponseWriter, *http.Request) (d detour, ok bool)
-	nameService func(oidc.Request) string
+	// findDetour is a callback with which each page leads back to the service whose request waits.
+	findDetour func(http.ResponseWriter, *http.Request) (service, origin string, ok bool)
 }
 
 // callTimeout bounds the calls of one page. An election takes less.

@@ -65,3 +65,6 @@ const maxShownName = 64
 func cutShownName(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), maxShownName)], "")
 }
+
+// nameOwnService returns what trusted devices and the log call the portal's own pages.
+func nameOwnService(l texts.Language) string { return cutShownName(l.Text("account.title")) }

@@ -119,8 +119,8 @@ func (p *site) renderPage(w http.ResponseWriter, r *http.Request, v view) {
 	v.Company, v.Logo, v.Style, v.Script = p.Company, p.Logo != nil, stylePath, template.JS(script)
 	v.CSRF, v.Nonce = p.guard.FormToken(w, r), rand.Text()
 	v.HasAccountPage, v.OffersNewPassword = p.hasAccountPage, p.offersNewPassword
-	if d, ok := p.findDetour(w, r); ok {
-		v.Waiting, v.Back = p.nameService(d.Request), cmp.Or(v.Back, d.Request.Origin())
+	if service, origin, ok := p.findDetour(w, r); ok {
+		v.Waiting, v.Back = service, cmp.Or(v.Back, origin)
 	}
 	if v.Back != "" { // a sign-in in a pop-up has to find the window that opened it
 		w.Header().Del("Cross-Origin-Opener-Policy")

@@ -17,8 +17,9 @@ type singleSignOn struct {
 	people       *people
 	secondFactor *secondFactor
 	requests     *oidcRequests
-	enrolment    *enrolmentFlow
 	ssoSessions  *ssoSessions
+	rules        *accessRules
+	admission    *admission
 
 	OIDC                   *oidc.Provider
 	StripDomains           []string
@@ -69,10 +70,10 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 	}
 	isConfirmed := r.URL.Path == confirmationPath && q.Session.ID == s.ID
 	q.Account, q.Subject, q.Name, q.Session = s.Account, person.ID, person.Login, s.Session
-	rules, entering := p.secondFactor.rules, p.requests.newStepOfRequest(q, newPersonRef(person))
+	entering := p.requests.newStepOfRequest(q, newPersonRef(person))
 	var decision access.Decision
 	if err == nil {
-		decision, err = rules.decide(r.Context(), newEntrant(r, entering, a))
+		decision, err = p.rules.decide(r.Context(), p.admission.newEntrant(r, entering, a))
 		isEnough = isEnough && meetsRules(decision, a, a.FindSession(s.keyID))
 	}
 	switch {
@@ -80,15 +81,15 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 		p.Log.Error("checking a session", "error", err)
 		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"})
 	case err != nil:
-		p.secondFactor.failStep(w, r, newPromptStep(q), "checking a session", err)
+		p.admission.failStep(w, r, newPromptStep(q), "checking a session", err)
 	case !p.matchesLoginHint(person, q.LoginHint):
 		q.Person, q.Session = oidc.Person{Issued: q.Issued}, oidc.Session{}
 		p.askForSSOPassword(w, r, q)
 	case decision.Cause != access.NotRefused && q.Silent:
-		rules.logRefusal(r, entering, decision)
+		p.admission.logRefusal(r, entering, decision)
 		p.requests.returnErrorToClient(w, r, q, errNotAdmitted)
 	case decision.Cause != access.NotRefused:
-		rules.refuseEntrant(w, r, entering, decision)
+		p.admission.refuseEntrant(w, r, entering, decision)
 	case p.OIDC.IsPublic(q) && !isConfirmed:
 		p.askForConfirmation(w, r, q)
 	case isEnough:
@@ -163,10 +164,10 @@ func (p *singleSignOn) handleSSOPasswordForm(w http.ResponseWriter, r *http.Requ
 		q.Session = oidc.Session{}
 		renewal := newRenewalStep(person, account)
 		renewal.Carry, renewal.Back = newPromptStep(q).Carry, q.Origin()
-		p.secondFactor.beginStep(w, r, renewal)
+		p.secondFactor.begin(w, r, renewal)
 	default:
 		q.Account, q.Subject, q.Name, q.Session = account, person.ID, person.Login, oidc.Session{PasswordSet: person.PasswordSet}
-		if !p.enrolment.enrolAtPrompt(w, r, q, person) {
+		if !p.requests.enrolAtPrompt(w, r, q, person) {
 			p.beginSSOStep(w, r, q, person)
 		}
 	}
@@ -177,7 +178,7 @@ func (p *singleSignOn) requireFittingPerson(w http.ResponseWriter, r *http.Reque
 	switch {
 	case person.ID == "": // a login would pass to the next person of that name
 		p.Log.Error("ask_password needs each person's objectGUID or entryUUID: let bind_dn read it", "login", person.Login)
-		p.secondFactor.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, noLastingIDPage)
+		p.admission.refuse(w, r, newPromptStep(q), http.StatusForbidden, noLastingIDPage)
 		return false
 	case !q.AcceptsSubject(person.ID):
 		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "the person who signed in is " +
@@ -191,17 +192,22 @@ func (p *singleSignOn) requireFittingPerson(w http.ResponseWriter, r *http.Reque
 func (p *singleSignOn) beginSSOStep(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) {
 	s := p.requests.newStepOfRequest(q, newPersonRef(person))
 	s.isJustFound = true
-	p.secondFactor.beginStep(w, r, s)
+	p.secondFactor.begin(w, r, s)
 }
 
-// completeSSOStep begins a session, or gives one its new proof.
-func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, from step, by proof) {
-	q := requestOfStep(from)
-	a, err := p.secondFactor.readProvedAccount(r, from)
-	if err != nil {
-		p.secondFactor.failStep(w, r, from, "reading an account", err)
-		return
+// completeSSOStep begins a session, or gives one its new proof. It reads the account if that is nil.
+func (p *singleSignOn) completeSSOStep(
+	w http.ResponseWriter, r *http.Request, from stepRequest, by proof, a *wire.Account,
+) {
+	if a == nil {
+		var err error
+		if a, err = p.Cluster.GetAccount(r.Context(), from.Account); err != nil {
+			p.admission.failStep(w, r, from, "reading an account", err)
+			return
+		}
 	}
+
+	q := requestOfStep(from)
 	if !q.Allows(by.Method) {
 		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)
 		return
@@ -210,16 +216,16 @@ func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, f
 	s.Key, s.keyID = by.Key, p.findKeyID(w, r, by.Key, wire.SessionSSO)
 	held := a.FindSession(s.keyID)
 	if held == nil && !p.trustsSealedProofs(a) {
-		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
 	}
 	if s.ID == "" {
 		p.ssoSessions.beginSSOSession(w, r, &s, held)
 	} else if _, _, err := p.ssoSessions.checkSSOSession(r.Context(), s); err == errSignInEnded { // as by a logout while the page was open
-		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
 	} else if err != nil {
-		p.secondFactor.failStep(w, r, from, "checking a session", err)
+		p.admission.failStep(w, r, from, "checking a session", err)
 		return
 	}
 	p.ssoSessions.setSSOCookie(w, r, s)
@@ -231,8 +237,8 @@ const renewalPurpose = "password renewal"
 
 // newRenewalStep asks for the second factor. A trusted browser isn't enough: an old password is the likeliest to have leaked.
 // The step has no Service, so it is logged for "My account". The application gets its own row if it gets a token.
-func newRenewalStep(person directory.Person, account string) step {
-	return step{
+func newRenewalStep(person directory.Person, account string) stepRequest {
+	return stepRequest{
 		For: renewalPurpose, Account: account, Name: person.Login, Person: newPersonRef(person), Fresh: true,
 		Notice: "new-password.notice",
 	}

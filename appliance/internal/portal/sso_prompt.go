@@ -2,11 +2,9 @@ package portal
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,9 +21,11 @@ type promptFlow struct {
 	detours      *detours
 	secondFactor *secondFactor
 	requests     *oidcRequests
-	enrolment    *enrolmentFlow
 	singleSignOn *singleSignOn
 	tokens       *tokenEndpoints
+	rules        *accessRules
+	admission    *admission
+	waivers      *waivers
 
 	OIDC        *oidc.Provider
 	ReceiptsFor string
@@ -41,38 +41,35 @@ var (
 	errNotAdmitted      = &oidc.Error{Code: oidc.AccessDenied, Description: "the person is in none of the client's allowed_groups, or an access rule refuses them"}
 )
 
-// notAdmittedStep names the step of a user who is denied access. It only leads back to the client, with the reason.
-const notAdmittedStep = "not admitted"
-
-// badRequestStep names the step of a rejected request. It has no user, and only leads back to the client.
-const badRequestStep = "bad request"
-
 func (p *promptFlow) addPromptRoutes() {
 	p.mux.HandleFunc("GET "+oidc.AuthorizePath, p.handleAuthorize)
 	p.mux.HandleFunc("POST "+oidc.AuthorizePath, p.handleAuthorize)
 	p.handleForm(promptPath, func(w http.ResponseWriter, r *http.Request) {
 		p.promptFromSealedRequest(w, r, "prompt", r.PostForm.Get("flow"))
 	})
-	p.secondFactor.stepCallbacks["prompt"] = stepCallbacks{
-		onProved: p.completePrompt,
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+	p.secondFactor.register(promptPurpose, purpose{
+		describe:     p.describePromptStep,
+		offerInstead: p.offerWaiver,
+		reopen:       p.reopenPrompt,
+		onProved:     p.completePrompt,
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
 			q := requestOfStep(s)
 			if !q.AskPassword {
 				_, _ = p.spendTicket(r.Context(), q.Account, p.newBrowserTicket(w, r, q)) // otherwise it expires, and only this browser has it
 			}
 			p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled, or has no second factor that works"})
 		},
-	}
-	p.secondFactor.stepCallbacks[notAdmittedStep] = stepCallbacks{
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+	})
+	p.secondFactor.register(notAdmittedStep, purpose{
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
 			p.requests.returnErrorToClient(w, r, requestOfStep(s), errNotAdmitted)
 		},
-	}
-	p.secondFactor.stepCallbacks[badRequestStep] = stepCallbacks{
-		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+	})
+	p.secondFactor.register(badRequestStep, purpose{
+		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
 			p.requests.returnErrorToClient(w, r, requestOfStep(s), oidc.Invalid("the request was refused, has expired, or was used before"))
 		},
-	}
+	})
 }
 
 func (p *promptFlow) handleAuthorize(w http.ResponseWriter, r *http.Request) {
@@ -135,24 +132,21 @@ func (p *promptFlow) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.
 	person, account, err := p.people.findNamedAccount(r.Context(), q.Account, q.LDAP)
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		p.Log.Warn("an OpenID request names nobody who may sign in", "client", q.Client, "name", q.Account, "reason", err)
-		p.secondFactor.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, explainRefusedName(refusal))
+		p.admission.refuse(w, r, newPromptStep(q), http.StatusForbidden, explainRefusedName(refusal))
 		return
 	} else if err != nil {
-		p.secondFactor.failStep(w, r, newPromptStep(q), "finding a person's account", err)
+		p.admission.failStep(w, r, newPromptStep(q), "finding a person's account", err)
 		return
 	}
 	if q.Account = account; q.LDAP {
 		p.followDirectoryLanguage(w, r, person)
 	}
-	if !p.holdRequest(w, r, q) || p.enrolment.enrolAtPrompt(w, r, q, person) {
+	if !p.holdRequest(w, r, q) || p.requests.enrolAtPrompt(w, r, q, person) {
 		return
 	}
 	s := p.requests.newStepOfRequest(q, newPersonRef(person))
-	s.onBegun = func(s step) {
-		p.recordOpening(w, r, opened, s.Until)
-		p.secondFactor.showStep(w, r, s, flash{}, http.StatusOK)
-	}
-	p.secondFactor.beginStep(w, r, s)
+	s.onShown = func(until time.Time) { p.recordOpening(w, r, opened, until) }
+	p.secondFactor.begin(w, r, s)
 }
 
 // holdRequest reserves a request for this browser. Unless ok, it has answered.
@@ -174,20 +168,6 @@ func explainRefusedName(refusal directory.Refusal) messagePage {
 	return twoAccountsPage
 }
 
-func newPromptStep(q oidc.Request) step {
-	carry, _ := json.Marshal(q) // strings and a time
-	return step{
-		For: "prompt", Account: q.Account, Name: q.Name, Carry: string(carry), Back: q.Origin(), Fresh: q.Fresh,
-		Refused: slices.DeleteFunc([]string{methodPasskey, methodNewPasskey, methodOTP, methodText, methodCall, methodBackup, methodBrowser}, q.Allows),
-		NoCodes: !slices.ContainsFunc([]string{methodOTP, methodText, methodCall, methodBrowser}, q.Allows),
-	}
-}
-
-func requestOfStep(s step) (q oidc.Request) {
-	_ = json.Unmarshal([]byte(s.Carry), &q) // newPromptStep has written it
-	return q
-}
-
 func (p *promptFlow) newBrowserTicket(w http.ResponseWriter, r *http.Request, q oidc.Request) wire.Ticket {
 	holder := fmt.Sprintf("%x", sha256.Sum256([]byte(p.guard.EnsureBrowserID(w, r))))
 	return wire.Ticket{ID: wire.NewSecret(q.Proof), IssuedAt: q.Issued, Holder: wire.NewSecret(holder)}
@@ -197,7 +177,7 @@ func (p *promptFlow) newBrowserTicket(w http.ResponseWriter, r *http.Request, q 
 func (p *promptFlow) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request, q oidc.Request, t wire.Ticket) bool {
 	ok, err := p.spendTicket(r.Context(), q.Account, t)
 	if err != nil {
-		p.secondFactor.failStep(w, r, newPromptStep(q), "spending an OpenID request", err)
+		p.admission.failStep(w, r, newPromptStep(q), "spending an OpenID request", err)
 	} else if !ok {
 		p.Log.Warn("an OpenID request was used before", "client", q.Client, "account", p.people.findLogin(r.Context(), q.Account), "address", clientAddress(r))
 		p.requests.refuseRequest(w, r, &q, http.StatusBadRequest, requestUsedPage)
@@ -207,10 +187,12 @@ func (p *promptFlow) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request,
 
 // completePrompt answers the OpenID request after the second factor is verified.
 // It spends the request's ticket: a browser that has loaded the prompt twice can have two sign-ins, but gets one token.
-func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *promptFlow) completePrompt(
+	w http.ResponseWriter, r *http.Request, s stepRequest, by proof, proved *wire.Account,
+) {
 	q, now := requestOfStep(s), time.Now()
 	if q.AskPassword {
-		p.singleSignOn.completeSSOStep(w, r, s, by)
+		p.singleSignOn.completeSSOStep(w, r, s, by, proved)
 		return
 	}
 	if !p.spendTicketOrRefuse(w, r, q, p.newBrowserTicket(w, r, q)) {

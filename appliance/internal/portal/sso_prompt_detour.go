@@ -3,8 +3,6 @@ package portal
 import (
 	"net/http"
 	"time"
-
-	"strongroom.internal/api/wire"
 )
 
 func (p *promptFlow) addDetourRoutes() {
@@ -15,38 +13,18 @@ func (p *promptFlow) addDetourRoutes() {
 // leavePromptForAccount asks for the second factor of "my account", on the client's word that it has checked the password. A trusted
 // browser isn't enough for that.
 func (p *promptFlow) leavePromptForAccount(w http.ResponseWriter, r *http.Request) {
-	var s step
-	flow := r.PostForm.Get("flow")
-	isSealed := p.unseal(p.bindToBrowser(w, r, "step"), flow, &s) || p.unseal(p.bindToBrowser(w, r, "refused step"), flow, &s)
-	if !isSealed || !p.detours.offersAccountAtPrompt(s) {
-		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
+	s, ok := p.secondFactor.abandon(w, r, func(s stepRequest) bool {
+		q := requestOfStep(s)
+		return q.AskPassword || p.holdRequest(w, r, q)
+	})
+	if !ok {
 		return
 	}
-	q := requestOfStep(s)
-	if time.Now().After(s.Until) || s.SignIn != "" && p.hasSignInEnded(r, s) {
-		p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
-		return
-	}
-	if !q.AskPassword && !p.holdRequest(w, r, q) {
-		return
-	}
-	if s.SignIn != "" {
-		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-	}
-	p.detours.beginDetour(w, r, q, s.Person)
-	p.secondFactor.beginStep(w, r, step{For: "account", Account: s.Account, Name: s.Name, Person: s.Person, Fresh: true})
-}
 
-// hasSignInEnded reports whether a step's sign-in is over.
-// It is false for one that newer sign-ins may only have evicted, if a reload would begin it again.
-func (p *promptFlow) hasSignInEnded(r *http.Request, s step) bool {
-	switch p.secondFactor.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
-	case wire.SignInOpen, wire.SignInAllowed:
-		return false
-	case wire.SignInExpired, signInForgotten:
-		return requestOfStep(s).AskPassword
-	}
-	return true
+	p.detours.beginDetour(w, r, requestOfStep(s), s.Person)
+	p.secondFactor.begin(w, r, stepRequest{
+		For: accountPurpose, Account: s.Account, Name: s.Name, Person: s.Person, Fresh: true,
+	})
 }
 
 // resumePrompt ends the detour. It asks for a second factor unless the detour has one that the prompt would take.
@@ -65,13 +43,12 @@ func (p *promptFlow) resumePrompt(w http.ResponseWriter, r *http.Request) {
 	p.detours.endDetour(w, r)
 	switch {
 	case !isUnspent:
-		p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, s, http.StatusBadRequest, signInOverPage)
 	case !d.Request.AskPassword && !p.holdRequest(w, r, d.Request):
 	case p.hasFittingProof(r, d):
-		s.Login = p.people.findLogin(r.Context(), s.Account)
-		p.secondFactor.completeStep(w, r, s, d.Proof)
+		p.secondFactor.reuseProof(w, r, s, d.Proof)
 	default:
-		p.secondFactor.beginStep(w, r, s)
+		p.secondFactor.begin(w, r, s)
 	}
 }
 
@@ -88,17 +65,8 @@ func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 		}
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), d.Request.Account)
-	if err == nil && !p.secondFactor.rules.takesDetourProof(r, d, a) {
+	if err == nil && !p.rules.takesDetourProof(r, d, a) {
 		return false
 	}
 	return err == nil && d.Record.isValidFor(a) && (d.Proof.Key.TokenKind == findTokenKind(d.Request) || p.trustsSealedProofs(a))
-}
-
-// offersAccountAtPrompt reports whether a step is that of a client with allow_my_account.
-func (p *detours) offersAccountAtPrompt(s step) bool {
-	if s.For != "prompt" {
-		return false
-	}
-	c := p.OIDC.FindClient(requestOfStep(s).Client)
-	return c != nil && c.AllowMyAccount
 }

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"strongroom.internal/api/wire"
 )
 
 // opening says when this browser has opened the prompt with a request. A request is short-lived, and its sign-in lasts longer. So a
@@ -56,38 +54,13 @@ func (p *promptFlow) recordOpening(w http.ResponseWriter, r *http.Request, at, u
 	p.setCookie(w, openingsCookie, p.seal(openingsCookie, until, list), time.Until(until))
 }
 
-// reopenPrompt begins a prompt's sign-in again if it has only had to make room for newer ones, as in the oldest of ten tabs. That gives no
-// more than a reload does. Unless it has answered, the step is over.
-func (p *promptFlow) reopenPrompt(w http.ResponseWriter, r *http.Request, former step) (answered bool) {
+// reopenPrompt returns the step that a reload of the prompt would begin, if this browser still holds its request.
+func (p *promptFlow) reopenPrompt(w http.ResponseWriter, r *http.Request, former stepRequest) (_ stepRequest, ok bool) {
 	q := requestOfStep(former)
-	if former.For != "prompt" || q.AskPassword || former.isReopened || former.Generations == "" || time.Now().After(former.Until) {
-		return false
-	}
-	if _, err := p.Cluster.GetSignIn(r.Context(), former.Account, former.SignIn, wire.SignInQuery{}); problemName(err) != "not-found" {
-		return false
-	}
-	if a, err := p.Cluster.GetAccount(r.Context(), former.Account); err != nil || digestGenerations(a) != former.Generations {
-		return false
-	}
 	hold := p.newBrowserTicket(w, r, q)
 	hold.Keep = true
 	if isHeld, _ := p.spendTicket(r.Context(), q.Account, hold); !isHeld {
-		return false
+		return stepRequest{}, false
 	}
-	again := p.requests.newStepOfRequest(q, former.Person)
-	again.isReopened = true
-	again.onBegun = func(s step) {
-		isCodeOfFormer := former.Devices || former.Channel != ""
-		switch {
-		case !s.begunAt.Before(former.ExpiresAt):
-			_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-			p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
-		case r.URL.Path == "/step/code" && !isCodeOfFormer:
-			p.secondFactor.handleCodeForm(w, r, s)
-		default:
-			p.secondFactor.showStep(w, r, s, infoFlash("step.reopened"), http.StatusOK)
-		}
-	}
-	p.secondFactor.beginStep(w, r, again)
-	return true
+	return p.requests.newStepOfRequest(q, former.Person), true
 }

@@ -6,15 +6,18 @@ import (
 	"net/url"
 	"time"
 
+	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // oidcRequests answers or refuses the OpenID request that a browser has brought.
 type oidcRequests struct {
 	*site
-	secondFactor *secondFactor
+	admission *admission
+	enrolment *enrolmentFlow
 
-	OIDC *oidc.Provider
+	OIDC              *oidc.Provider
+	EnrolWithPassword bool
 }
 
 // refuseRequest says why a request opens no prompt. Unless q is nil, the person can take an error back to its client.
@@ -25,7 +28,7 @@ func (p *oidcRequests) refuseRequest(w http.ResponseWriter, r *http.Request, q *
 	}
 	refused := newPromptStep(*q)
 	refused.For = badRequestStep
-	p.secondFactor.refuseStep(w, r, refused, status, n)
+	p.admission.refuse(w, r, refused, status, n)
 }
 
 // refuseExpiredRequest shows the error page for a sealed request that has expired.
@@ -46,7 +49,7 @@ func (p *oidcRequests) reloadPromptWithCookies(w http.ResponseWriter, r *http.Re
 }
 
 // newStepOfRequest is the step that asks a person for their second factor.
-func (p *oidcRequests) newStepOfRequest(q oidc.Request, person personRef) step {
+func (p *oidcRequests) newStepOfRequest(q oidc.Request, person personRef) stepRequest {
 	s := newPromptStep(q)
 	s.Service, s.Person = p.OIDC.ServiceName(q), person
 	return s
@@ -95,4 +98,20 @@ func (page onwardPage) Address() template.URL { return template.URL(page.To) }
 func (p *oidcRequests) showWayToClient(w http.ResponseWriter, r *http.Request, address string) {
 	w.Header().Set("Refresh", "0; url="+address)
 	p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: address, Link: true}})
+}
+
+func (p *oidcRequests) canEnrolAtPrompt(q oidc.Request) bool {
+	c := p.OIDC.FindClient(q.Client)
+	return c != nil && !c.Public && (c.AllowEnrolment || q.AskPassword && p.EnrolWithPassword)
+}
+
+// enrolAtPrompt lets a newcomer enrol, if their client allows it. Unless it has answered, the prompt goes on.
+func (p *oidcRequests) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
+	if !p.canEnrolAtPrompt(q) {
+		return false
+	}
+	// A client may pass on what was typed. Then whoever knows the password of ann would get a new account as ANN.
+	n := newcomer{person: person, account: q.Account, mayCreateAccount: person.Login != "" || q.IsHint}
+	n.from, n.request = p.newStepOfRequest(q, newPersonRef(person)), &q
+	return p.enrolment.inviteNewcomer(w, r, n)
 }

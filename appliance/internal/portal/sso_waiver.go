@@ -21,10 +21,13 @@ import (
 // waivers offers to enrol to those whom the policy's enrol_until covers, and lets them go on without.
 type waivers struct {
 	*site
-	secondFactor *secondFactor
-	rules        *accessRules
-	requests     *oidcRequests
-	enrolment    *enrolmentFlow
+	rules     *accessRules
+	requests  *oidcRequests
+	enrolment *enrolmentFlow
+	admission *admission
+	sessions  *sessions
+
+	purposes purposes
 
 	Directory *directory.Directory
 	Mail      *mail.Server
@@ -63,36 +66,33 @@ func (p *waivers) addWaiverRoutes() {
 }
 
 // offerEnrolment shows the offer to enrol to a user who is exempt from the second factor.
-// The step's password must have been checked. For any other user it writes no response.
-func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (answered bool) {
-	q := requestOfStep(s)
-	hasOurPassword := s.For == renewalPurpose || s.For == "account" && !s.Change ||
-		s.For == "prompt" && q.AskPassword && q.Session.ID == ""
-	if a.Waiver == nil || !hasOurPassword || a.Person == nil || a.Person.ID != s.Person.ID {
+// The portal must just have checked their password. For any other user it writes no response.
+func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s stepRequest, a *wire.Account) (answered bool) {
+	if a.Waiver == nil || a.Person == nil || a.Person.ID != s.Person.ID {
 		return false
 	}
-	if _, ok := p.secondFactor.requireOwnerOfStep(w, r, s, a); !ok {
+	if _, ok := p.admission.requireOwner(w, r, s, a); !ok {
 		return true
 	}
-	d, ok := p.rules.requireAdmission(w, r, s, a)
+	d, ok := p.admission.require(w, r, s, a)
 	if !ok {
 		return true
 	}
-	offer := waiverOffer{Step: s, Made: time.Now(), DaysLeft: access.CountDaysLeft(a.Waiver)}
+	offer := waiverOffer{Step: step{stepRequest: s}, Made: time.Now(), DaysLeft: access.CountDaysLeft(a.Waiver)}
 	person, err := p.Directory.FindByID(r.Context(), s.Person.ID)
-	if err == nil && s.For == "prompt" {
-		offer.EnrolsHere = p.enrolment.canEnrolAtPrompt(q)
+	if err == nil && s.For == promptPurpose {
+		offer.EnrolsHere = p.requests.canEnrolAtPrompt(requestOfStep(s))
 		offer.Key, err = p.waiveSignIn(w, r, s, person, d)
 	}
 	if err != nil {
-		p.secondFactor.failStep(w, r, s, "asking for a waiver", err)
+		p.admission.failStep(w, r, s, "asking for a waiver", err)
 		return true
 	}
 	if offer.Key == (keyRef{}) && slices.ContainsFunc(a.Credentials, credential.IsUnspentPass) {
 		return false
 	}
 	offer.CanMail = p.Mail != nil && mail.CheckAddress(person.Address) == nil
-	change, err := p.rules.decide(r.Context(), newEnroller(r, s, a))
+	change, err := p.rules.decide(r.Context(), p.admission.newEnroller(r, s, a))
 	if err != nil || change.Cause != access.NotRefused {
 		offer.EnrolsHere, offer.CanMail = false, false
 	}
@@ -102,7 +102,7 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step,
 
 // waiveSignIn has the cluster accept a sign-in without a second factor, and returns its session key.
 // The key is zero if the user needs a second factor here.
-func (p *waivers) waiveSignIn(w http.ResponseWriter, r *http.Request, s step, person directory.Person, d access.Decision) (keyRef, error) {
+func (p *waivers) waiveSignIn(w http.ResponseWriter, r *http.Request, s stepRequest, person directory.Person, d access.Decision) (keyRef, error) {
 	q := requestOfStep(s)
 	waiver, err := p.rules.gate.FindWaiver(r.Context(), d.List, access.Request{Application: p.rules.findApplication(q.Client), Person: person}, s.Account)
 	if waiver == nil || q.DemandsFactor || d.FindRuleAgainst(wire.Waived) != "" {
@@ -131,32 +131,34 @@ func (p *waivers) showOffer(w http.ResponseWriter, r *http.Request, offer waiver
 
 func (p *waivers) handleOfferForm(w http.ResponseWriter, r *http.Request) {
 	var offer waiverOffer
-	if !p.unseal(p.bindToBrowser(w, r, waiverPurpose), r.PostForm.Get("flow"), &offer) || p.secondFactor.stepCallbacks[offer.Step.For].onCancelled == nil {
+	isSealed := p.unseal(p.bindToBrowser(w, r, waiverPurpose), r.PostForm.Get("flow"), &offer)
+	s := offer.Step.stepRequest
+	if !isSealed || !p.purposes.canLeave(s) {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	}
-	s := offer.Step
 	if r.PostForm.Get("do") == "cancel" {
-		p.secondFactor.stepCallbacks[s.For].onCancelled(w, r, s)
+		p.purposes.leave(w, r, s)
 		return
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 	switch {
 	case err != nil && problemName(err) != "not-found":
-		p.secondFactor.failStep(w, r, s, "reading an account", err)
+		p.admission.failStep(w, r, s, "reading an account", err)
 	case err != nil || a.Waiver == nil || a.Person == nil || a.Person.ID != s.Person.ID || time.Since(offer.Made) > waiverOfferLife:
-		p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, s, http.StatusBadRequest, signInOverPage)
 	default:
-		if _, ok := p.secondFactor.requireOwnerOfStep(w, r, s, a); ok {
+		if _, ok := p.admission.requireOwner(w, r, s, a); ok {
 			p.followChoice(w, r, offer, a)
 		}
 	}
 }
 
 func (p *waivers) followChoice(w http.ResponseWriter, r *http.Request, offer waiverOffer, a *wire.Account) {
-	s, q := offer.Step, requestOfStep(offer.Step)
-	if r.PostForm.Get("do") == "later" && s.For == "prompt" && offer.Key != (keyRef{}) {
-		if !p.rules.requireTokenAllowed(w, r, s, a, proof{Method: wire.Waived}) {
+	s := offer.Step.stepRequest
+	q := requestOfStep(s)
+	if r.PostForm.Get("do") == "later" && s.For == promptPurpose && offer.Key != (keyRef{}) {
+		if !p.admission.requireProofAllowed(w, r, s, a, proof{Method: wire.Waived}) {
 			return
 		}
 		q.Session.Began = offer.Made
@@ -166,17 +168,18 @@ func (p *waivers) followChoice(w http.ResponseWriter, r *http.Request, offer wai
 	person, err := p.Directory.FindByID(r.Context(), s.Person.ID)
 	switch {
 	case err != nil:
-		p.secondFactor.failStep(w, r, s, "asking the directory", err)
-	case s.For == "prompt" && p.enrolment.canEnrolAtPrompt(q):
-		if !p.enrolment.inviteNewcomer(w, r, newcomer{person: person, account: s.Account, from: s, hasAcceptedOffer: true}) {
-			p.secondFactor.refuseStep(w, r, s, http.StatusForbidden, invitationNeededPage)
+		p.admission.failStep(w, r, s, "asking the directory", err)
+	case s.For == promptPurpose && p.requests.canEnrolAtPrompt(q):
+		n := newcomer{person: person, account: s.Account, from: s, request: &q, hasAcceptedOffer: true}
+		if !p.enrolment.inviteNewcomer(w, r, n) {
+			p.admission.refuse(w, r, s, http.StatusForbidden, invitationNeededPage)
 		}
 	default:
-		if _, ok := p.rules.admitEntrant(w, r, s, newEnroller(r, s, a)); !ok {
+		if !p.admission.requireForEnrolment(w, r, s, a) {
 			return
 		}
-		if s.For == "account" {
-			p.enrolment.sessions.rememberNewcomer(w, r, a, s.Person)
+		if s.For == accountPurpose {
+			p.sessions.rememberNewcomer(w, r, a, s.Person)
 		}
 		said := p.mailInvitation(r, person, a)
 		offer.CanMail = said.Bad

@@ -2,9 +2,7 @@ package portal
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/base64"
-	"fmt"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -14,64 +12,41 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/credential"
+	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
-// secondFactor asks for the second factor of a step, and hands the result to the flow that began it.
+// secondFactor asks for the second factor of a step, and hands the result to the step's purpose.
 type secondFactor struct {
 	*site
-	people   *people
-	detours  *detours
-	sessions *sessions
-	rules    *accessRules
-	waivers  *waivers
+	people    *people
+	sessions  *sessions
+	admission *admission
 
 	Watcher     *push.Watcher
 	ReceiptsFor string
 	LogPolicy   string
 
+	purposes        purposes
 	openSignIns     *openSignIns
 	signIns         *client.Passkeys                // begins sign-ins, and verifies codes
 	passkeyVerifier atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
-	stepCallbacks   map[string]stepCallbacks        // what follows the second factor, by step.For
-
-	// A callback into a flow that is built later.
-	reopenPrompt func(http.ResponseWriter, *http.Request, step) (answered bool)
 }
 
 // step is the second factor of somebody whose first factor was checked. It travels in the forms of its page, sealed to the browser.
 type step struct {
-	For     string // its key in secondFactor.stepCallbacks
-	Account string
-	Name    string // shown to the person; default: their login
-	Person  personRef
-	Notice  string   // the id of a text for the top of the first page
-	Service string   // trusted devices show it; default: the title of "My account"
-	Carry   string   // for the callbacks, up to 64 KiB
-	Back    string   // as in view
-	Change  bool     // a step-up: a trusted browser isn't enough
-	Fresh   bool     // a sign-in for which a trusted browser isn't enough
-	NoCodes bool     // only a passkey counts. beginStep also sets it if the account or the policy says so
-	Refused []string // the methods of a proof that don't count
-
-	Continues string `json:",omitzero"` // the id of the session on "my account" that steps up
-
-	Why          string              // the id of a text that tells the person what their passkey signs
-	changeToSign *wire.PasskeyChange // the change that a passkey has to sign, if any
+	stepRequest
 
 	// handleDeviceForm sets these.
 	hasAskedDevice  bool
 	deviceSignature *wire.Signed // nil: the browser's own device hasn't signed
 
+	// reopenStep sets these.
+	isReopened bool
 	onBegun    func(step) // takes the place of the first page; nil: that is shown
-	isReopened bool       // by reopenPrompt, in this request
-
-	isJustFound   bool          // the directory has given Person in this request
-	provedAccount *wire.Account // as this request has read it after the proof, or nil
 
 	// beginStep sets these.
-	Login       string // for the log
+	Why         string // the id of a text that tells the person what their passkey signs
 	Attempt     client.Attempt
 	Key         *wire.PasskeyGet // nil: no passkey is offered
 	Tenant      string           // as the node has named it
@@ -88,14 +63,6 @@ type step struct {
 	offeredMethods
 }
 
-// stepCallbacks answer the last request of a step.
-type stepCallbacks struct {
-	// onProved is called at most once for a step: the cluster finishes a sign-in once.
-	onProved func(w http.ResponseWriter, r *http.Request, s step, by proof)
-	// onCancelled is called if the person gives up.
-	onCancelled func(w http.ResponseWriter, r *http.Request, s step)
-}
-
 var (
 	noFactorPage         = notePage("note.no-factor")
 	accountSuspendedPage = notePage("note.account-suspended")
@@ -104,7 +71,7 @@ var (
 func (p *secondFactor) addStepRoutes() {
 	addRedrawer(p.site, "step", p.redrawStep)
 	addRedrawer(p.site, "device-step", p.redrawDeviceStep)
-	p.handleForm("/step/back", p.leaveRefusedStep)
+	p.handleForm("/step/back", p.admission.leaveRefusedStep)
 	p.handleForm("/step/device", p.handleDeviceForm)
 	p.handleForm("/step/state", p.awaitDenial)
 	for path, next := range map[string]func(http.ResponseWriter, *http.Request, step){
@@ -113,7 +80,7 @@ func (p *secondFactor) addStepRoutes() {
 	} {
 		p.handleForm(path, func(w http.ResponseWriter, r *http.Request) {
 			var s step
-			if !p.unseal(p.bindToBrowser(w, r, "step"), r.PostForm.Get("flow"), &s) || p.stepCallbacks[s.For].onProved == nil {
+			if !p.unseal(p.bindToBrowser(w, r, "step"), r.PostForm.Get("flow"), &s) || !p.purposes.canComplete(s.stepRequest) {
 				p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 				return
 			}
@@ -122,47 +89,35 @@ func (p *secondFactor) addStepRoutes() {
 	}
 }
 
-// beginStep begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the account
-// exists, and can ring its phones, so call it only when the first factor was checked.
+// register says what follows the steps that have this name in For.
+func (p *secondFactor) register(name string, use purpose) { p.purposes[name] = use }
+
+// begin begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the
+// account exists, and can ring its phones, so call it only when the first factor was checked.
+func (p *secondFactor) begin(w http.ResponseWriter, r *http.Request, q stepRequest) {
+	p.beginStep(w, r, step{stepRequest: q})
+}
+
 func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step) {
-	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
-	switch {
-	case err != nil && problemName(err) != "not-found":
-		p.failStep(w, r, s, "reading an account", err)
-		return
-	case err == nil && !a.SuspendedAt.IsZero():
-		p.rules.reportRefusal(r, s, wire.RefusalSuspended)
-		p.refuseStep(w, r, s, http.StatusForbidden, accountSuspendedPage)
-		return
-	case err == nil && p.waivers.offerEnrolment(w, r, s, a):
-		return
-	case err != nil || !slices.ContainsFunc(a.Credentials, credential.IsFactor) && !slices.ContainsFunc(a.Credentials, credential.IsUnspentPass):
-		if _, ok := p.rules.requireAdmission(w, r, s, a); ok { // otherwise they would enrol in vain
-			p.rules.reportRefusal(r, s, wire.RefusalNoFactor)
-			p.refuseStep(w, r, s, http.StatusForbidden, s.explainNoFactor())
-		}
-		return
-	}
-	login, ok := p.requireOwnerOfStep(w, r, s, a)
+	a, ok := p.admission.requireAccount(w, r, &s.stepRequest)
 	if !ok {
 		return
 	}
-	s.Name, s.Login = cmp.Or(s.Name, login), login
-	if r, ok = p.rules.applyToStep(w, r, &s, a); !ok {
+	if r, ok = p.admission.applyRules(w, r, &s.stepRequest, a); !ok {
 		return
 	}
 	policy, err := p.fetchTenantPolicy(r)
 	if err != nil {
-		p.failStep(w, r, s, "reading the policy", err)
+		p.admission.failStep(w, r, s.stepRequest, "reading the policy", err)
 		return
 	}
-	q := p.describeSignIn(r)
+	q := describeSignIn(r, p.languageOf(r))
 	if policy.StatesOffers {
-		q.Service = p.nameServiceOfStep(r, s)
+		q.Service = s.nameService(p.languageOf(r))
 	}
 	s.Fresh = s.Fresh || policy.StatesOffers && !policy.Offers.TrustedBrowsers // so the page doesn't offer to trust one
-	if obstacle := s.chooseMethods(a, policy.Passkeys, &q); obstacle != nil {
-		p.refuseMethods(w, r, s, *obstacle)
+	if obstacle := s.chooseMethods(a, policy.Passkeys, p.purposes.findTerms(s.stepRequest), &q); obstacle != nil {
+		p.admission.refuseMethods(w, r, s.stepRequest, *obstacle)
 		return
 	}
 	if s.Fresh = s.Fresh || p.ReceiptsFor != ""; s.Change { // no receipt can confirm a trusted browser
@@ -180,7 +135,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 	}
 	in, err := p.resumeOrBeginSignIn(w, r, &s, a, q)
 	if err != nil {
-		p.failStep(w, r, s, "beginning a sign-in", err)
+		p.admission.failStep(w, r, s.stepRequest, "beginning a sign-in", err)
 		return
 	}
 	if in.State == wire.SignInTrusted {
@@ -190,7 +145,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 	}
 	s.SignIn, s.offeredMethods = in.ID, s.offerMethods(a, in)
 	if s.DeviceCodes {
-		s.DeviceTitles = listDeviceTitles(a, login, p.languageOf(r))
+		s.DeviceTitles = listDeviceTitles(a, s.Login, p.languageOf(r))
 	}
 	if device := p.findOwnDevice(r, a, policy.Offers); device != nil && s.DeviceCodes && !s.NoCodes {
 		s.OwnDevice, s.SignInNonce = device.ID, base64.StdEncoding.EncodeToString(in.Nonce)
@@ -200,13 +155,16 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 	}
 	if s.NoCodes = s.NoCodes || s.offeredMethods.isEmpty(); s.NoCodes && s.Key == nil {
 		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-		p.refuseMethods(w, r, s, s.explainNoMethod(a))
+		p.admission.refuseMethods(w, r, s.stepRequest, s.explainNoMethod(a))
 		return
 	}
 	s.begunAt, s.ExpiresAt, s.Generations = in.BegunAt, in.ExpiresAt, digestGenerations(a)
 	if s.onBegun != nil {
 		s.onBegun(s)
 		return
+	}
+	if s.onShown != nil {
+		s.onShown(s.Until)
 	}
 	p.showStep(w, r, s, infoFlash(s.Notice), http.StatusOK)
 }
@@ -219,7 +177,9 @@ func (p *secondFactor) resumeOrBeginSignIn(w http.ResponseWriter, r *http.Reques
 	if s.NoCodes || !s.isMethodAllowed(methodOTP) {
 		q.Device.Kind = push.CodelessKind
 	}
-	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, *s)
+	wish := p.purposes.findTerms(s.stepRequest).opens
+	wish.continues, wish.password = s.Continues, s.Person.Password
+	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, wish)
 
 	name := a.Account
 	if p.ReceiptsFor != "" { // a lying node could have answered with an account whose passkey it has
@@ -233,14 +193,14 @@ func (p *secondFactor) resumeOrBeginSignIn(w http.ResponseWriter, r *http.Reques
 	return in, err
 }
 
-// nameServiceOfStep returns what trusted devices and the log call the application of a step.
-func (p *secondFactor) nameServiceOfStep(r *http.Request, s step) string {
-	return cmp.Or(s.Service, cutShownName(p.languageOf(r).Text("account.title")))
+// nameService returns what trusted devices and the log call the application of a step.
+func (q stepRequest) nameService(l texts.Language) string {
+	return cmp.Or(q.Service, nameOwnService(l))
 }
 
 // describeSignIn has what trusted devices show about a sign-in in this browser.
-func (p *secondFactor) describeSignIn(r *http.Request) wire.NewSignIn {
-	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r, p.languageOf(r))}
+func describeSignIn(r *http.Request, l texts.Language) wire.NewSignIn {
+	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r, l)}
 	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: browser}
 	if at := clientAddress(r); at.IsValid() {
 		q.Address = at.String()
@@ -282,13 +242,14 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 			p.showStepFailure(w, r, s, nil, err)
 			return
 		} else if needed {
-			p.refuseStep(w, r, s, http.StatusForbidden, passkeyNowNeededPage)
+			p.admission.refuse(w, r, s.stepRequest, http.StatusForbidden, passkeyNowNeededPage)
 			return
 		}
 	}
 
 	ctx := r.Context()
-	if s.followsPassword() {
+	// A step-up needs only a session cookie, so its wrong codes say nothing about the password.
+	if !s.Change && p.purposes.findTerms(s.stepRequest).followsPassword {
 		ctx = client.WithPasswordVerified(ctx)
 	}
 	answer, err := p.signIns.Verify(ctx, s.Attempt, q)
@@ -299,47 +260,51 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 	p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, s.Channel))
 }
 
-// completeStep passes a verified second factor to the flow that began the step.
+// completeStep passes a verified second factor to the step's purpose.
 // If a page was shown, it asks the directory again: the user may have left while it was open.
 func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	by = p.addKeyToProof(w, r, by, s.SessionKey)
+
+	var a *wire.Account
 	if by.StepUp != "" {
-		a, err := p.Cluster.GetAccount(r.Context(), s.Account)
-		if err != nil {
-			p.failStep(w, r, s, "reading an account", err)
+		var ok bool
+		if a, ok = p.admission.recheck(w, r, s.stepRequest, &by); !ok {
 			return
 		}
-		if _, ok := p.requireOwnerOfStep(w, r, s, a); !ok || !p.weighPasskey(w, r, s, a, &by) {
-			return
-		}
-		if s.For == "prompt" && !p.rules.requireTokenAllowed(w, r, s, a, by) {
-			return
-		}
-		s.provedAccount = a
 	}
-	if r.PostForm.Get("trust") != "" && by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID {
+
+	mayTrustBrowser := by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID
+	if r.PostForm.Get("trust") != "" && mayTrustBrowser {
 		p.trustBrowser(w, r, s, by)
 	}
-	p.Log.Info("second factor accepted", "for", s.For, "account", s.Login, "method", by.Method, "entry", by.Entry, "address", clientAddress(r))
-	p.stepCallbacks[s.For].onProved(w, r, s, by)
+
+	p.Log.Info("second factor accepted",
+		"for", s.For, "account", s.Login, "method", by.Method, "entry", by.Entry, "address", clientAddress(r))
+	p.purposes[s.For].onProved(w, r, s.stepRequest, by, a)
 }
 
-// readProvedAccount returns the account of a step as it is after its proof.
-func (p *secondFactor) readProvedAccount(r *http.Request, s step) (*wire.Account, error) {
-	if s.provedAccount != nil {
-		return s.provedAccount, nil
+// reuseProof completes a step with the proof of an earlier one, and shows no page of its own. The caller must have
+// judged that the proof is recent and valid, and that the step takes its method.
+//
+// A proof that still has its StepUp gets the checks of a new one. One without goes straight to the purpose.
+func (p *secondFactor) reuseProof(w http.ResponseWriter, r *http.Request, q stepRequest, by proof) {
+	if by.StepUp == "" {
+		p.purposes[q.For].onProved(w, r, q, by, nil)
+		return
 	}
-	return p.Cluster.GetAccount(r.Context(), s.Account)
+
+	q.Login = p.people.findLogin(r.Context(), q.Account)
+	p.completeStep(w, r, step{stepRequest: q}, by)
 }
 
 func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
 	switch name := problemName(err); {
 	case name == "ended" || name == "not-found" || err == nil && answer.Outcome == wire.Ended:
-		if !p.reopenPrompt(w, r, s) {
+		if !p.reopenStep(w, r, s) {
 			p.showEndedStep(w, r, s)
 		}
 	case name == "refused-by-rule":
-		p.showStep(w, r, s, p.explainRefusalByRule(r, s), http.StatusBadRequest)
+		p.showStep(w, r, s, p.admission.explainRefusalByRule(r, s.stepRequest), http.StatusBadRequest)
 	case name == "step-up":
 		p.showStep(w, r, s, errorFlash("step.pass.refused"), http.StatusBadRequest)
 	case err != nil:
@@ -386,27 +351,5 @@ const codeSentText = "code.sent"
 
 func (p *secondFactor) cancelStep(w http.ResponseWriter, r *http.Request, s step) {
 	_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-	p.stepCallbacks[s.For].onCancelled(w, r, s)
-}
-
-// digestGenerations returns a digest that changes whenever an account's proofs are revoked.
-// It is empty below feature level 5.
-func digestGenerations(a *wire.Account) string {
-	var generations string
-	for _, k := range a.Credentials {
-		if credential.IsFactor(k) {
-			generations += k.Generation
-		}
-	}
-	if generations == "" {
-		return ""
-	}
-	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(generations)))
-}
-
-// followsPassword reports whether the user has just passed the first factor, at the portal or at an OpenID client.
-// A step-up needs only a session cookie, so its wrong codes say nothing about the password.
-func (s step) followsPassword() bool {
-	isInSSOSession := s.For == "prompt" && requestOfStep(s).Session.ID != ""
-	return !s.Change && !isInSSOSession
+	p.purposes.leave(w, r, s.stepRequest)
 }

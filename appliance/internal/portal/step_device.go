@@ -63,17 +63,17 @@ func (d deviceStep) view(flow string) view {
 // If the page was already used, it leads to the account, or to the code prompt that the user chose instead.
 func (p *secondFactor) redrawDeviceStep(w http.ResponseWriter, r *http.Request, d deviceStep, _ view) {
 	switch s := d.Step; {
-	case s.For == "account" && p.readCookie(r, sessionCookie) != "":
+	case p.purposes.findTerms(s.stepRequest).page.endsAtHome && p.readCookie(r, sessionCookie) != "":
 		p.redirectHome(w, r, flash{})
 	case time.Since(d.Issued) > deviceStepLifetime:
-		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, signInOverPage)
 	case p.readCookie(r, usedChallengeCookie) != d.Challenge:
 		p.renderPage(w, r, d.view(p.seal(p.bindToBrowser(w, r, "device step"), d.Issued.Add(wayBackLife), d)))
 	case p.openSignIns.resumeSignIn(w, r, &s) != nil:
 		s.hasAskedDevice = true
 		p.beginStep(w, r, s)
 	default:
-		p.keptPages.leaveFinishedStep(w, r, s)
+		p.leaveFinishedStep(w, r, s)
 	}
 }
 
@@ -81,7 +81,8 @@ func (p *secondFactor) redrawDeviceStep(w http.ResponseWriter, r *http.Request, 
 // Without a valid signature, the step asks for a code.
 func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) {
 	var d deviceStep
-	if !p.unseal(p.bindToBrowser(w, r, "device step"), r.PostForm.Get("flow"), &d) {
+	isSealed := p.unseal(p.bindToBrowser(w, r, "device step"), r.PostForm.Get("flow"), &d)
+	if !isSealed || !p.purposes.canComplete(d.Step.stepRequest) {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	}
@@ -90,7 +91,7 @@ func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) 
 		p.showCallError(w, r, "spending a device's challenge", err)
 		return
 	} else if !isOpen {
-		p.refuseStep(w, r, d.Step, http.StatusBadRequest, signInOverPage)
+		p.admission.refuse(w, r, d.Step.stepRequest, http.StatusBadRequest, signInOverPage)
 		return
 	}
 	p.setCookie(w, usedChallengeCookie, d.Challenge, deviceStepLifetime)

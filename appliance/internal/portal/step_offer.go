@@ -54,9 +54,6 @@ func (o offeredMethods) isEmpty() bool {
 	return !o.HasDigits() && o.NoBackup
 }
 
-// isMethodAllowed reports whether the step takes a method of a proof.
-func (s step) isMethodAllowed(method string) bool { return !slices.Contains(s.Refused, method) }
-
 // offerMethods keeps those of a sign-in's methods that the step allows.
 func (s step) offerMethods(a *wire.Account, in *wire.SignIn) offeredMethods {
 	methods, asked := in.Methods, in.Devices && !client.AsksNoDevice(in)
@@ -99,11 +96,11 @@ func (s step) explainNoMethod(a *wire.Account) messagePage {
 	return notePage("note.no-method")
 }
 
-// explainNoFactor returns the page for a step whose person has no second factor. It also tells of an expired password.
-func (s step) explainNoFactor() messagePage {
+// explainNoFactor returns the page for a step whose person has no second factor.
+func explainNoFactor(t pageTerms) messagePage {
 	page := noFactorPage
-	if s.For == renewalPurpose {
-		page.Body = slices.Concat(errorFlash("new-password.needs-factor").Sentences, page.Body)
+	if t.whyFactor != "" {
+		page.Body = slices.Concat(errorFlash(t.whyFactor).Sentences, page.Body)
 	}
 	return page
 }

@@ -17,6 +17,8 @@ import (
 // its sign-in. So their phone is asked once, and the code that it shows stays right.
 type openSignIns struct {
 	*site
+	detours  *detours
+	purposes purposes
 }
 
 // openSignIn is what a step needs to go on with a sign-in, and can't ask the cluster for.
@@ -37,12 +39,17 @@ const (
 // digestStep returns a digest that is equal for steps that can share one sign-in.
 // It covers everything that decides what the sign-in's proof grants.
 func (p *openSignIns) digestStep(w http.ResponseWriter, r *http.Request, s step) string {
-	q := requestOfStep(s) // zero for a step without one
-	d, _ := p.findDetour(w, r)
-	described, _ := json.Marshal([]any{ // strings and flags
-		s.For, s.Account, s.Person.ID, s.Person.Password.Set, s.Change, s.Fresh, s.NoCodes, s.Refused, s.changeToSign, s.Continues,
-		q.Client, q.Proof, q.State, q.Nonce, q.Challenge, q.Session.ID, d.ID, p.readCookie(r, trustCookieName(s.Account)),
-	})
+	inputs := []any{
+		s.For, s.Account, s.Person.ID, s.Person.Password.Set,
+		s.Change, s.Fresh, s.NoCodes, s.Refused, s.changeToSign, s.Continues,
+	}
+	for _, part := range p.purposes.findTerms(s.stepRequest).identity {
+		inputs = append(inputs, part)
+	}
+	d, _ := p.detours.readDetour(w, r)
+	inputs = append(inputs, d.ID, p.readCookie(r, trustCookieName(s.Account)))
+
+	described, _ := json.Marshal(inputs) // strings and flags
 	return fmt.Sprintf("%.16x", sha256.Sum256(described))
 }
 

@@ -12,8 +12,12 @@ import (
 // stepPage is the state of the page that asks for a second factor.
 type stepPage struct {
 	step
-	Trust, Backup, Coding bool   // as they were in the form
-	Awaited               string `json:"-"`
+	Trust, Backup, Coding bool // as they were in the form
+
+	// drawStep sets these.
+	Awaited      string `json:"-"`
+	Title, Lead  string `json:"-"` // as in pageTerms
+	HidesLostWay bool   `json:"-"`
 }
 
 // redrawTimeout bounds the check whether a page's work is done. Without an answer the page is drawn, and its form says what is wrong.
@@ -35,10 +39,14 @@ func (p *secondFactor) drawStep(w http.ResponseWriter, r *http.Request, page ste
 	if s.Key != nil {
 		title = "step.title.passkey"
 	}
+
+	t := p.purposes.findTerms(s.stepRequest).page
+	page.Title, page.Lead, page.HidesLostWay = t.title, t.lead, t.hidesLostWay
 	page.Awaited = p.sealAwaitedSignIn(w, r, s)
+
 	p.renderPage(w, r, view{
 		Page: "step", Title: title, Status: v.Status, Said: v.Said, Back: s.Back, OffersVeto: !s.Change, Data: page, State: page,
-		OffersAccount: p.detours.offersAccountAtPrompt(s),
+		OffersAccount: t.offersDetour,
 		Flow:          p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
 	})
 }
@@ -47,23 +55,23 @@ func (p *secondFactor) redrawStep(w http.ResponseWriter, r *http.Request, page s
 	ctx, cancel := context.WithTimeout(r.Context(), redrawTimeout)
 	defer cancel()
 	switch state := p.readSignInState(r.WithContext(ctx), awaitedSignIn{page.Account, page.SignIn}); {
-	case isAwaitingProof(state), state == signInForgotten && time.Now().Before(page.Until): // see reopenPrompt
+	case isAwaitingProof(state), state == signInForgotten && time.Now().Before(page.Until): // see reopenStep
 		p.drawStep(w, r, page, v)
 	case state != wire.SignInFinished:
 		p.showEndedStep(w, r, page.step)
 	case v.Said.Bad && (!page.Coding || v.Status >= http.StatusInternalServerError): // the portal may have refused a proof that the cluster has accepted
 		p.drawStep(w, r, page, v)
 	default:
-		p.keptPages.leaveFinishedStep(w, r, page.step)
+		p.leaveFinishedStep(w, r, page.step)
 	}
 }
 
 // leaveFinishedStep answers a user who returns to a completed step.
 // It sends nothing to the application, which already has its answer.
-func (p *keptPages) leaveFinishedStep(w http.ResponseWriter, r *http.Request, s step) {
-	if s.For == "prompt" && strings.HasPrefix(s.Back, "https://") {
+func (p *secondFactor) leaveFinishedStep(w http.ResponseWriter, r *http.Request, s step) {
+	if p.purposes.findTerms(s.stepRequest).page.endsAtApplication && strings.HasPrefix(s.Back, "https://") {
 		p.renderPage(w, r, view{Page: "step-finished", Title: stepFinishedPage.Title, Back: s.Back, Data: s.Service})
 		return
 	}
-	p.leaveFinishedPage(w, r, stepFinishedPage)
+	p.keptPages.leaveFinishedPage(w, r, stepFinishedPage)
 }

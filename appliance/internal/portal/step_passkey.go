@@ -47,9 +47,9 @@ var signingHints = map[string]string{
 }
 
 // chooseMethods decides what the step offers, and asks for a passkey in q. It returns an obstacle if nothing could finish the step.
-func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, q *wire.NewSignIn) (obstacle *messagePage) {
+func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, t terms, q *wire.NewSignIn) (obstacle *messagePage) {
 	keys := hasActivePasskeys(a, 1)
-	if policy.Required && !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey) && s.For == "account" {
+	if policy.Required && !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey) && t.takesCodeForFirstPasskey {
 		s.Change, policy.Required = true, false // a code still lets people add their first key
 	}
 	s.NoCodes = s.NoCodes || policy.Required || a.Protection.KeysOnly || s.changeToSign != nil
@@ -116,7 +116,7 @@ func (p *secondFactor) handlePasskeyForm(w http.ResponseWriter, r *http.Request,
 	case err == nil && (answer.Outcome == wire.Wrong || answer.Outcome == wire.Accepted):
 		p.showStep(w, r, s, errorFlash("passkey.refused"), http.StatusBadRequest)
 	case problemName(err) == "policy":
-		p.showStep(w, r, s, p.explainRefusalByPolicy(r, s), http.StatusBadRequest)
+		p.showStep(w, r, s, p.admission.explainRefusalByPolicy(r, s.stepRequest), http.StatusBadRequest)
 	default:
 		p.showStepFailure(w, r, s, answer, err)
 	}

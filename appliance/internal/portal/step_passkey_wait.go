@@ -31,17 +31,17 @@ func explainPasskeyWait(until time.Time) messagePage {
 }
 
 // weighPasskey gives the proof of a passkey that waits its own method. Unless ok, it has refused the step.
-func (p *secondFactor) weighPasskey(w http.ResponseWriter, r *http.Request, s step, a *wire.Account, by *proof) (ok bool) {
+func (p *admission) weighPasskey(w http.ResponseWriter, r *http.Request, q stepRequest, a *wire.Account, by *proof) (ok bool) {
 	switch k := findCredential(a, by.Credential); {
 	case by.Method != methodPasskey:
 	case k == nil: // it was removed just now, and may have waited
-		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		p.refuse(w, r, q, http.StatusBadRequest, signInOverPage)
 		return false
 	case !credential.IsWaitingPasskey(*k):
-	case s.isMethodAllowed(methodNewPasskey):
+	case q.isMethodAllowed(methodNewPasskey):
 		by.Method = methodNewPasskey
 	default:
-		p.refuseStep(w, r, s, http.StatusForbidden, explainPasskeyWait(k.Passkey.WaitsUntil))
+		p.refuse(w, r, q, http.StatusForbidden, explainPasskeyWait(k.Passkey.WaitsUntil))
 		return false
 	}
 	return true
@@ -49,9 +49,9 @@ func (p *secondFactor) weighPasskey(w http.ResponseWriter, r *http.Request, s st
 
 // explainRefusalByPolicy says why the policy has refused a passkey. The cluster's answer doesn't say which setting did,
 // so it looks for a missing PIN or a wait.
-func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
+func (p *admission) explainRefusalByPolicy(r *http.Request, q stepRequest) flash {
 	said := errorFlash(passkeyPolicyText)
-	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
+	a, err := p.Cluster.GetAccount(r.Context(), q.Account)
 	if err != nil {
 		return said
 	}
@@ -60,7 +60,7 @@ func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
 	if err == nil && slices.ContainsFunc(a.Credentials, policy.NeedsPIN) {
 		said = errorFlash("passkey.needs-pin")
 	}
-	if i := slices.IndexFunc(a.Credentials, credential.IsWaitingPasskey); i >= 0 && s.NoCodes {
+	if i := slices.IndexFunc(a.Credentials, credential.IsWaitingPasskey); i >= 0 && q.NoCodes {
 		return said.followedBy("account.passkeys.waits", "time", a.Credentials[i].Passkey.WaitsUntil)
 	}
 	return said
@@ -68,9 +68,9 @@ func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
 
 // explainRefusalByRule returns the message for a proof that an access rule has rejected.
 // It mentions the waiting period of a new credential, which may be the cause.
-func (p *secondFactor) explainRefusalByRule(r *http.Request, s step) flash {
+func (p *admission) explainRefusalByRule(r *http.Request, q stepRequest) flash {
 	said := errorFlash("problem.refused-by-rule")
-	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil {
+	if a, err := p.Cluster.GetAccount(r.Context(), q.Account); err == nil {
 		if i := slices.IndexFunc(a.Credentials, access.IsWaiting); i >= 0 {
 			return said.followedBy("account.row.waits", "time", a.Credentials[i].Inherited.WaitsUntil)
 		}

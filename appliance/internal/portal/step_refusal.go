@@ -1,93 +1,119 @@
 package portal
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/internal/people/access"
 )
 
-// refuseStep says why a step can't go on. The person can go back to where they came from.
-func (p *secondFactor) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n messagePage) {
-	p.showRefusal(w, r, step{For: s.For, Carry: s.Carry, Back: s.Back}, n.view(status))
+// refusedStepSeal is the seal's purpose for what the page of a refusal keeps of its step.
+const refusedStepSeal = "refused step"
+
+// refuse says why a step can't go on. The person can go back to where they came from.
+func (p *admission) refuse(w http.ResponseWriter, r *http.Request, q stepRequest, status int, n messagePage) {
+	p.showRefusal(w, r, stepRequest{For: q.For, Carry: q.Carry, Back: q.Back}, n.view(status))
 }
 
-// reportRefusal has the cluster log that the portal refuses a step. The reason is one of wire.Refusal.
-func (p *accessRules) reportRefusal(r *http.Request, s step, reason string) {
-	if s.Account != "" {
-		who := client.Prompt{Account: s.Account, Service: p.nameRefusedService(r, s), Address: clientAddress(r).String()}
-		p.Cluster.LogRefusal(r.Context(), who, reason)
+// failStep is refuse for a call that has failed.
+func (p *admission) failStep(w http.ResponseWriter, r *http.Request, q stepRequest, doing string, err error) {
+	said, status := p.logAndExplainError(doing, err)
+	p.refuse(w, r, q, status, messagePage{Title: "error.title", Body: said.Sentences})
+}
+
+// refuseEntrant refuses a step because of the access rules or allowed_groups.
+func (p *admission) refuseEntrant(w http.ResponseWriter, r *http.Request, q stepRequest, d access.Decision) {
+	p.logRefusal(r, q, d)
+
+	page := notePage("note.not-admitted")
+	switch d.Cause {
+	case access.DeniedByRule:
+		page = notePage("note.denied-by-rule", "rule", d.Rule)
+		if d.IsOfAccountChange {
+			page = notePage("note.denied-change", "rule", d.Rule)
+		}
+	case access.BrokenGroup:
+		page = notePage("note.broken-group")
 	}
+	p.refuseAsNotAdmitted(w, r, q, page)
 }
 
-// nameRefusedService is nameServiceOfStep, but a new password on the way to an application counts for that application.
-func (p *accessRules) nameRefusedService(r *http.Request, s step) string {
-	if q := requestOfStep(s); s.For == renewalPurpose && q.Client != "" {
-		return p.secondFactor.sessions.OIDC.ServiceName(q)
-	}
-	return p.secondFactor.nameServiceOfStep(r, s)
+// refuseAsNotAdmitted is refuse with a way back that tells the application that the rules have refused the user.
+func (p *admission) refuseAsNotAdmitted(w http.ResponseWriter, r *http.Request, q stepRequest, n messagePage) {
+	q.For = cmp.Or(p.purposes.findTerms(q).ifNotAdmitted, q.For)
+	p.refuse(w, r, q, http.StatusForbidden, n)
 }
 
-// refuseMethods is refuseStep for somebody who may go on with another kind of factor. Their client may let them add one.
-func (p *secondFactor) refuseMethods(w http.ResponseWriter, r *http.Request, s step, n messagePage) {
-	p.rules.reportRefusal(r, s, wire.RefusalNoMethod)
+// refuseMethods is refuse for somebody who may go on with another kind of factor. Their client may let them add one.
+func (p *admission) refuseMethods(w http.ResponseWriter, r *http.Request, q stepRequest, n messagePage) {
+	p.reportRefusal(r, q, wire.RefusalNoMethod)
 
-	advisesAccount := n.Title == passkeyNeededPage.Title || n.Title == "note.other-kind-needed.title"
-	if advisesAccount && s.For == "account" && len(s.Refused) > 0 { // a rule has closed that very page
+	t := p.purposes.findTerms(q).page
+	advisesNewFactor := n.Title == passkeyNeededPage.Title || n.Title == "note.other-kind-needed.title"
+	if advisesNewFactor && t.addsFactors && len(q.Refused) > 0 { // a rule has closed that very page
 		n = messagePage{Title: n.Title, Body: errorFlash("problem.refused-by-rule").Sentences}
 	}
 	v := n.view(http.StatusForbidden)
-	v.OffersAccount = p.detours.offersAccountAtPrompt(s)
-	v.LinksAccount = advisesAccount && p.hasAccountPage && s.For != "account" && !v.OffersAccount
-	kept := step{For: s.For, Carry: s.Carry, Back: s.Back, Account: s.Account, Name: s.Name, Person: s.Person, Until: time.Now().Add(maxProofAge)}
-	p.showRefusal(w, r, kept, v)
+	v.OffersAccount = t.offersDetour
+	v.LinksAccount = advisesNewFactor && p.hasAccountPage && !t.addsFactors && !t.offersDetour
+
+	kept := stepRequest{For: q.For, Carry: q.Carry, Back: q.Back, Account: q.Account, Name: q.Name, Person: q.Person}
+	p.drawRefusal(w, r, step{stepRequest: kept, Until: time.Now().Add(maxProofAge)}, v)
 }
 
-// failStep is refuseStep for a call that has failed.
-func (p *secondFactor) failStep(w http.ResponseWriter, r *http.Request, s step, doing string, err error) {
-	said, status := p.logAndExplainError(doing, err)
-	p.refuseStep(w, r, s, status, messagePage{Title: "error.title", Body: said.Sentences})
+// showRefusal shows a page with the way back from a step. It seals all of kept into that page.
+func (p *admission) showRefusal(w http.ResponseWriter, r *http.Request, kept stepRequest, v view) {
+	p.drawRefusal(w, r, step{stepRequest: kept}, v)
 }
 
-func (p *secondFactor) showRefusal(w http.ResponseWriter, r *http.Request, kept step, v view) {
+// drawRefusal is showRefusal for a step that can be abandoned until its Until.
+func (p *admission) drawRefusal(w http.ResponseWriter, r *http.Request, kept step, v view) {
 	v.OffersVeto = true
-	if kept.Back != "" || kept.For == "account" {
-		v.Back, v.Flow = kept.Back, p.seal(p.bindToBrowser(w, r, "refused step"), time.Now().Add(wayBackLife), kept)
+	if kept.Back != "" || p.purposes.findTerms(kept.stepRequest).page.endsAtHome {
+		v.Back = kept.Back
+		v.Flow = p.seal(p.bindToBrowser(w, r, refusedStepSeal), time.Now().Add(wayBackLife), kept)
 	}
 	p.renderPage(w, r, v)
 }
 
-// leaveRefusedStep is the way back from the page of refuseStep.
-func (p *secondFactor) leaveRefusedStep(w http.ResponseWriter, r *http.Request) {
+// leaveRefusedStep is the way back from the page of a refusal.
+func (p *admission) leaveRefusedStep(w http.ResponseWriter, r *http.Request) {
 	var s step
-	if !p.unseal(p.bindToBrowser(w, r, "refused step"), r.PostForm.Get("flow"), &s) || p.stepCallbacks[s.For].onCancelled == nil {
+	isSealed := p.unseal(p.bindToBrowser(w, r, refusedStepSeal), r.PostForm.Get("flow"), &s)
+	if !isSealed || !p.purposes.canLeave(s.stepRequest) {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	}
-	p.stepCallbacks[s.For].onCancelled(w, r, s)
+	p.purposes.leave(w, r, s.stepRequest)
 }
 
-// requireOwnerOfStep refuses a step whose person has left. Unless ok, it has answered.
-func (p *secondFactor) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
-	if s.isJustFound {
-		return s.Person.Login, true
+// logRefusal writes a refusal to the portal's log and to the cluster's. If a rule denies the sign-in, it asks the
+// cluster for one, which refuses it too.
+func (p *admission) logRefusal(r *http.Request, q stepRequest, d access.Decision) {
+	application := p.rules.findApplication(p.purposes.findTerms(q).client).Name
+	p.Log.Info("refused",
+		"login", cmp.Or(q.Person.Login, q.Login), "client", application, "reason", d.Reason, "address", clientAddress(r))
+
+	if reason := d.ReasonToLog(); reason != "" {
+		p.reportRefusal(r, q, reason)
+	} else if q.Account != "" {
+		signIn := describeSignIn(r, p.languageOf(r))
+		signIn.Service = p.nameRefusedService(r, q)
+		_, _ = p.Cluster.BeginSignIn(d.AddTo(r.Context()), q.Account, signIn)
 	}
-	check := p.people.checkOwner
-	if s.For == "prompt" {
-		check = p.people.checkNamedOwner
+}
+
+// reportRefusal has the cluster log that the portal refuses a step. The reason is one of wire.Refusal.
+func (p *admission) reportRefusal(r *http.Request, q stepRequest, reason string) {
+	if q.Account != "" {
+		who := client.Prompt{Account: q.Account, Service: p.nameRefusedService(r, q), Address: clientAddress(r).String()}
+		p.Cluster.LogRefusal(r.Context(), who, reason)
 	}
-	login, err := check(r.Context(), a, s.Person)
-	switch refusal := directory.RefusalOf(err); {
-	case refusal == directory.ErrOldPassword:
-		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
-	case refusal == errRenamed:
-		p.refuseStep(w, r, s, http.StatusForbidden, twoAccountsPage)
-	case refusal != "":
-		p.refuseStep(w, r, s, http.StatusForbidden, leaverPage)
-	case err != nil:
-		p.failStep(w, r, s, "asking the directory", err)
-	}
-	return login, err == nil
+}
+
+func (p *admission) nameRefusedService(r *http.Request, q stepRequest) string {
+	return cmp.Or(p.purposes.findTerms(q).loggedAs, q.nameService(p.languageOf(r)))
 }

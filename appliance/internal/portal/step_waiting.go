@@ -67,5 +67,5 @@ func (p *secondFactor) showEndedStep(w http.ResponseWriter, r *http.Request, s s
 	if p.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) == wire.SignInDenied {
 		page = signInDeniedPage
 	}
-	p.refuseStep(w, r, s, http.StatusBadRequest, page)
+	p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, page)
 }
