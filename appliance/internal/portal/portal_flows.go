@@ -63,16 +63,17 @@ func newFlows(c Config) *flows {
 	registered := purposes{}
 	f.admission = &admission{site: f.site, people: f.people, rules: f.rules, purposes: registered}
 	f.secondFactor = &secondFactor{
-		site:        f.site,
-		people:      f.people,
-		sessions:    f.sessions,
-		admission:   f.admission,
-		Watcher:     c.Watcher,
-		ReceiptsFor: c.ReceiptsFor,
-		LogPolicy:   c.LogPolicy,
-		purposes:    registered,
-		openSignIns: &openSignIns{site: f.site, detours: f.detours, purposes: registered},
-		signIns:     &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
+		site:            f.site,
+		people:          f.people,
+		sessions:        f.sessions,
+		admission:       f.admission,
+		Watcher:         c.Watcher,
+		ReceiptsFor:     c.ReceiptsFor,
+		LogPolicy:       c.LogPolicy,
+		purposes:        registered,
+		openSignIns:     &openSignIns{site: f.site, detours: f.detours, purposes: registered},
+		trustedBrowsers: &trustedBrowsers{site: f.site},
+		signIns:         &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
 	}
 
 	f.deviceSetup = &deviceSetup{site: f.site, people: f.people, rules: f.rules}

@@ -2,9 +2,7 @@ package portal
 
 import (
 	"cmp"
-	"encoding/base64"
 	"net/http"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +10,6 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
@@ -29,6 +26,7 @@ type secondFactor struct {
 
 	purposes        purposes
 	openSignIns     *openSignIns
+	trustedBrowsers *trustedBrowsers
 	signIns         *client.Passkeys                // begins sign-ins, and verifies codes
 	passkeyVerifier atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
 }
@@ -92,138 +90,6 @@ func (p *secondFactor) addStepRoutes() {
 // register says what follows the steps that have this name in For.
 func (p *secondFactor) register(name string, use purpose) { p.purposes[name] = use }
 
-// begin begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the
-// account exists, and can ring its phones, so call it only when the first factor was checked.
-func (p *secondFactor) begin(w http.ResponseWriter, r *http.Request, q stepRequest) {
-	p.beginStep(w, r, step{stepRequest: q})
-}
-
-func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step) {
-	a, ok := p.admission.requireAccount(w, r, &s.stepRequest)
-	if !ok {
-		return
-	}
-	if r, ok = p.admission.applyRules(w, r, &s.stepRequest, a); !ok {
-		return
-	}
-	policy, err := p.fetchTenantPolicy(r)
-	if err != nil {
-		p.admission.failStep(w, r, s.stepRequest, "reading the policy", err)
-		return
-	}
-	q := describeSignIn(r, p.languageOf(r))
-	if policy.StatesOffers {
-		q.Service = s.nameService(p.languageOf(r))
-	}
-	s.Fresh = s.Fresh || policy.StatesOffers && !policy.Offers.TrustedBrowsers // so the page doesn't offer to trust one
-	if obstacle := s.chooseMethods(a, policy.Passkeys, p.purposes.findTerms(s.stepRequest), &q); obstacle != nil {
-		p.admission.refuseMethods(w, r, s.stepRequest, *obstacle)
-		return
-	}
-	if s.Fresh = s.Fresh || p.ReceiptsFor != ""; s.Change { // no receipt can confirm a trusted browser
-		q.Purpose = wire.PurposeChange
-	} else if !s.Fresh && s.isMethodAllowed(methodBrowser) {
-		q.Browser, q.BrowserToken = p.readTrustCookie(r, s.Account)
-		switch device := p.findOwnDevice(r, a, policy.Offers); {
-		case device == nil || !policy.Offers.TrustedBrowsers || !q.BrowserToken.IsZero():
-		case s.hasAskedDevice:
-			q.Signed = s.deviceSignature
-		default:
-			p.showDeviceStep(w, r, s, a, device)
-			return
-		}
-	}
-	in, err := p.resumeOrBeginSignIn(w, r, &s, a, q)
-	if err != nil {
-		p.admission.failStep(w, r, s.stepRequest, "beginning a sign-in", err)
-		return
-	}
-	if in.State == wire.SignInTrusted {
-		p.setTrustCookie(w, s.Account, q.Browser, in.Issued)
-		p.completeStep(w, r, s, proofOfTrust(in))
-		return
-	}
-	s.SignIn, s.offeredMethods = in.ID, s.offerMethods(a, in)
-	if s.DeviceCodes {
-		s.DeviceTitles = listDeviceTitles(a, s.Login, p.languageOf(r))
-	}
-	if device := p.findOwnDevice(r, a, policy.Offers); device != nil && s.DeviceCodes && !s.NoCodes {
-		s.OwnDevice, s.SignInNonce = device.ID, base64.StdEncoding.EncodeToString(in.Nonce)
-	}
-	if q.Passkey != nil && in.Passkey != nil {
-		s.Key, s.Tenant = &in.Passkey.Get, in.Passkey.Tenant
-	}
-	if s.NoCodes = s.NoCodes || s.offeredMethods.isEmpty(); s.NoCodes && s.Key == nil {
-		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-		p.admission.refuseMethods(w, r, s.stepRequest, s.explainNoMethod(a))
-		return
-	}
-	s.begunAt, s.ExpiresAt, s.Generations = in.BegunAt, in.ExpiresAt, digestGenerations(a)
-	if s.onBegun != nil {
-		s.onBegun(s)
-		return
-	}
-	if s.onShown != nil {
-		s.onShown(s.Until)
-	}
-	p.showStep(w, r, s, infoFlash(s.Notice), http.StatusOK)
-}
-
-// resumeOrBeginSignIn sets the step's Attempt, SessionKey and Until.
-func (p *secondFactor) resumeOrBeginSignIn(w http.ResponseWriter, r *http.Request, s *step, a *wire.Account, q wire.NewSignIn) (*wire.SignIn, error) {
-	if in := p.openSignIns.resumeSignIn(w, r, s); in != nil {
-		return in, nil
-	}
-	if s.NoCodes || !s.isMethodAllowed(methodOTP) {
-		q.Device.Kind = push.CodelessKind
-	}
-	wish := p.purposes.findTerms(s.stepRequest).opens
-	wish.continues, wish.password = s.Continues, s.Person.Password
-	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, wish)
-
-	name := a.Account
-	if p.ReceiptsFor != "" { // a lying node could have answered with an account whose passkey it has
-		name = s.Account
-	}
-	in, attempt, err := p.beginSignIn(r, name, q)
-	if err == nil && in.State != wire.SignInTrusted {
-		s.Attempt, s.Until = attempt, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
-		p.openSignIns.rememberSignIn(w, r, *s)
-	}
-	return in, err
-}
-
-// nameService returns what trusted devices and the log call the application of a step.
-func (q stepRequest) nameService(l texts.Language) string {
-	return cmp.Or(q.Service, nameOwnService(l))
-}
-
-// describeSignIn has what trusted devices show about a sign-in in this browser.
-func describeSignIn(r *http.Request, l texts.Language) wire.NewSignIn {
-	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r, l)}
-	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: browser}
-	if at := clientAddress(r); at.IsValid() {
-		q.Address = at.String()
-	}
-	return q
-}
-
-// beginSignIn makes room if the account has too many open sign-ins, as the cluster does from feature level 5 on. Otherwise, some closed
-// windows would lock its owner out.
-func (p *secondFactor) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
-	in, attempt, err := p.signIns.Begin(r.Context(), account, q)
-	if problemName(err) != "limit" {
-		return in, attempt, err
-	}
-	a, unread := p.Cluster.GetAccount(r.Context(), account)
-	if unread != nil || len(a.SignIns) == 0 {
-		return in, attempt, err
-	}
-	oldest := slices.MinFunc(a.SignIns, func(x, y wire.SignIn) int { return x.BegunAt.Compare(y.BegunAt) })
-	_ = p.Cluster.CancelSignIn(r.Context(), account, oldest.ID) // the next call tells
-	return p.signIns.Begin(r.Context(), account, q)
-}
-
 const notACodeText = "code.not-a-code"
 
 // handleCodeForm verifies the code that the user has entered.
@@ -275,7 +141,7 @@ func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s st
 
 	mayTrustBrowser := by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID
 	if r.PostForm.Get("trust") != "" && mayTrustBrowser {
-		p.trustBrowser(w, r, s, by)
+		p.trustedBrowsers.trustBrowser(w, r, s, by)
 	}
 
 	p.Log.Info("second factor accepted",

@@ -46,18 +46,31 @@ var signingHints = map[string]string{
 	wire.ActionKeysOnlyOff:      "step.signs.keys-only-off",
 }
 
-// chooseMethods decides what the step offers, and asks for a passkey in q. It returns an obstacle if nothing could finish the step.
-func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, t terms, q *wire.NewSignIn) (obstacle *messagePage) {
-	keys := hasActivePasskeys(a, 1)
-	if policy.Required && !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey) && t.takesCodeForFirstPasskey {
-		s.Change, policy.Required = true, false // a code still lets people add their first key
+// applyPasskeyPolicy decides whether codes and trusted browsers count for the step.
+func (s *step) applyPasskeyPolicy(a *wire.Account, policy passkeyPolicy, t terms) {
+	needsPasskey := policy.Required
+	lacksPasskey := !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey)
+	if needsPasskey && lacksPasskey && t.takesCodeForFirstPasskey {
+		s.Change, needsPasskey = true, false // a code still lets people add their first key
 	}
-	s.NoCodes = s.NoCodes || policy.Required || a.Protection.KeysOnly || s.changeToSign != nil
-	s.Fresh, s.Astray = s.Fresh || s.NoCodes, keys && policy.Astray
+
+	if needsPasskey || a.Protection.KeysOnly || s.changeToSign != nil {
+		s.NoCodes = true
+	}
+	if s.NoCodes {
+		s.Fresh = true
+	}
+
+	s.Astray = policy.Astray && hasActivePasskeys(a, 1)
 	if s.changeToSign != nil {
 		s.Why = signingHints[s.changeToSign.Action]
 	}
-	switch wait := findEndOfAllWaits(a); {
+}
+
+// askForPasskey asks for a passkey in q, if one can finish the step. It returns an obstacle if nothing could.
+func (s step) askForPasskey(a *wire.Account, policy passkeyPolicy, q *wire.NewSignIn) (obstacle *messagePage) {
+	keys, wait := hasActivePasskeys(a, 1), findEndOfAllWaits(a)
+	switch {
 	case !wait.IsZero() && s.isMethodAllowed(methodPasskey) && !s.isMethodAllowed(methodNewPasskey):
 		if s.NoCodes {
 			return new(explainPasskeyWait(wait))

@@ -1,11 +1,13 @@
 package portal
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/texts"
 )
 
 // stepRequest is what a flow passes in when it asks for a second factor. step embeds it, so the sealed JSON is flat.
@@ -38,6 +40,11 @@ type stepRequest struct {
 
 // isMethodAllowed reports whether the step takes a method of a proof.
 func (q stepRequest) isMethodAllowed(method string) bool { return !slices.Contains(q.Refused, method) }
+
+// nameService returns what trusted devices and the log call the application of a step.
+func (q stepRequest) nameService(l texts.Language) string {
+	return cmp.Or(q.Service, nameOwnService(l))
+}
 
 // purpose is a flow's part in its steps. The answer comes in a later request, perhaps at another portal. So a flow
 // registers its purpose once, and each step names it. A purpose that only leads back from a refusal has only onLeft.

@@ -14,6 +14,11 @@ import (
 	"strongroom.internal/appliance/internal/people/texts"
 )
 
+// trustedBrowsers keeps the cookies of the browsers that accounts trust.
+type trustedBrowsers struct {
+	*site
+}
+
 // browserTrust is the cookie of a browser that an account trusts.
 type browserTrust struct{ Browser, Token string }
 
@@ -24,7 +29,7 @@ func trustCookieName(account string) string {
 }
 
 // readTrustCookie returns the browser's id and token for an account; zero if it has none.
-func (p *secondFactor) readTrustCookie(r *http.Request, account string) (browser, token wire.Secret) {
+func (p *trustedBrowsers) readTrustCookie(r *http.Request, account string) (browser, token wire.Secret) {
 	var t browserTrust
 	if p.unseal("trust\x00"+account, p.readCookie(r, trustCookieName(account)), &t) {
 		return wire.NewSecret(t.Browser), wire.NewSecret(t.Token)
@@ -32,7 +37,7 @@ func (p *secondFactor) readTrustCookie(r *http.Request, account string) (browser
 	return browser, token
 }
 
-func (p *secondFactor) setTrustCookie(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
+func (p *trustedBrowsers) setTrustCookie(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
 	if issued != nil && !issued.BrowserToken.IsZero() {
 		t := browserTrust{browser.Reveal(), issued.BrowserToken.Reveal()}
 		p.setCookie(w, trustCookieName(account), p.seal("trust\x00"+account, issued.ExpiresAt, t), time.Until(issued.ExpiresAt))
@@ -41,7 +46,7 @@ func (p *secondFactor) setTrustCookie(w http.ResponseWriter, account string, bro
 
 // trustBrowser registers this browser as trusted, and sets its cookie.
 // It is a separate call, so that a policy against trusted browsers doesn't make the sign-in fail.
-func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *trustedBrowsers) trustBrowser(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	q := wire.NewCredential{Name: nameBrowser(r, p.languageOf(r)), Browser: wire.NewSecret(rand.Text())}
 	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), s.Account, q)
 	if err != nil {

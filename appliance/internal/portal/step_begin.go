@@ -1,0 +1,187 @@
+package portal
+
+import (
+	"encoding/base64"
+	"net/http"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/portal/push"
+)
+
+// begin begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the
+// account exists, and can ring its phones, so call it only when the first factor was checked.
+func (p *secondFactor) begin(w http.ResponseWriter, r *http.Request, q stepRequest) {
+	p.beginStep(w, r, step{stepRequest: q})
+}
+
+// beginStep admits the user, chooses the methods, and begins the sign-in.
+func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step) {
+	a, ok := p.admission.requireAccount(w, r, &s.stepRequest)
+	if !ok {
+		return
+	}
+	r, ok = p.admission.applyRules(w, r, &s.stepRequest, a)
+	if !ok {
+		return
+	}
+
+	policy, err := p.fetchTenantPolicy(r)
+	if err != nil {
+		p.admission.failStep(w, r, s.stepRequest, "reading the policy", err)
+		return
+	}
+	q, ok := p.chooseSignIn(w, r, &s, a, policy)
+	if !ok {
+		return
+	}
+
+	in, err := p.resumeOrBeginSignIn(w, r, &s, a, q)
+	if err != nil {
+		p.admission.failStep(w, r, s.stepRequest, "beginning a sign-in", err)
+		return
+	}
+	if in.State == wire.SignInTrusted {
+		p.trustedBrowsers.setTrustCookie(w, s.Account, q.Browser, in.Issued)
+		p.completeStep(w, r, s, proofOfTrust(in))
+		return
+	}
+
+	if q.Passkey != nil && in.Passkey != nil {
+		s.Key, s.Tenant = &in.Passkey.Get, in.Passkey.Tenant
+	}
+	p.showFirstPage(w, r, s, a, in, policy.Offers)
+}
+
+// chooseSignIn adds the policy's demands to a step, and returns the sign-in to ask the cluster for. Unless ok, it has
+// answered: with a refusal, or with the page on which the browser's own device signs.
+func (p *secondFactor) chooseSignIn(
+	w http.ResponseWriter, r *http.Request, s *step, a *wire.Account, policy tenantPolicy,
+) (q wire.NewSignIn, ok bool) {
+	q = describeSignIn(r, p.languageOf(r))
+	if policy.StatesOffers {
+		q.Service = s.nameService(p.languageOf(r))
+	}
+	if policy.StatesOffers && !policy.Offers.TrustedBrowsers { // so the page doesn't offer to trust one
+		s.Fresh = true
+	}
+
+	s.applyPasskeyPolicy(a, policy.Passkeys, p.purposes.findTerms(s.stepRequest))
+	if obstacle := s.askForPasskey(a, policy.Passkeys, &q); obstacle != nil {
+		p.admission.refuseMethods(w, r, s.stepRequest, *obstacle)
+		return q, false
+	}
+	if p.ReceiptsFor != "" { // no receipt can confirm a trusted browser
+		s.Fresh = true
+	}
+
+	if s.Change {
+		q.Purpose = wire.PurposeChange
+		return q, true
+	}
+	if s.Fresh || !s.isMethodAllowed(methodBrowser) {
+		return q, true
+	}
+
+	q.Browser, q.BrowserToken = p.trustedBrowsers.readTrustCookie(r, s.Account)
+	device := p.findOwnDevice(r, a, policy.Offers)
+	canDeviceSign := device != nil && policy.Offers.TrustedBrowsers && q.BrowserToken.IsZero()
+	if !canDeviceSign {
+		return q, true
+	}
+	if !s.hasAskedDevice {
+		p.showDeviceStep(w, r, *s, a, device)
+		return q, false
+	}
+	q.Signed = s.deviceSignature
+	return q, true
+}
+
+// resumeOrBeginSignIn sets the step's Attempt, SessionKey and Until.
+func (p *secondFactor) resumeOrBeginSignIn(
+	w http.ResponseWriter, r *http.Request, s *step, a *wire.Account, q wire.NewSignIn,
+) (*wire.SignIn, error) {
+	if in := p.openSignIns.resumeSignIn(w, r, s); in != nil {
+		return in, nil
+	}
+
+	if s.NoCodes || !s.isMethodAllowed(methodOTP) {
+		q.Device.Kind = push.CodelessKind
+	}
+	wish := p.purposes.findTerms(s.stepRequest).opens
+	wish.continues, wish.password = s.Continues, s.Person.Password
+	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, wish)
+
+	name := a.Account
+	if p.ReceiptsFor != "" { // a lying node could have answered with an account whose passkey it has
+		name = s.Account
+	}
+	in, attempt, err := p.beginSignIn(r, name, q)
+	if err == nil && in.State != wire.SignInTrusted {
+		s.Attempt, s.Until = attempt, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
+		p.openSignIns.rememberSignIn(w, r, *s)
+	}
+	return in, err
+}
+
+// showFirstPage offers the methods that can finish an open sign-in, or refuses the step if there is none.
+func (p *secondFactor) showFirstPage(
+	w http.ResponseWriter, r *http.Request, s step, a *wire.Account, in *wire.SignIn, offers wire.Offers,
+) {
+	s.SignIn, s.offeredMethods = in.ID, s.offerMethods(a, in)
+	if s.DeviceCodes {
+		s.DeviceTitles = listDeviceTitles(a, s.Login, p.languageOf(r))
+	}
+	if device := p.findOwnDevice(r, a, offers); device != nil && s.DeviceCodes && !s.NoCodes {
+		s.OwnDevice, s.SignInNonce = device.ID, base64.StdEncoding.EncodeToString(in.Nonce)
+	}
+	if s.offeredMethods.isEmpty() {
+		s.NoCodes = true
+	}
+
+	hasMethod := !s.NoCodes || s.Key != nil
+	if !hasMethod {
+		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
+		p.admission.refuseMethods(w, r, s.stepRequest, s.explainNoMethod(a))
+		return
+	}
+
+	s.begunAt, s.ExpiresAt, s.Generations = in.BegunAt, in.ExpiresAt, digestGenerations(a)
+	if s.onBegun != nil {
+		s.onBegun(s)
+		return
+	}
+	if s.onShown != nil {
+		s.onShown(s.Until)
+	}
+	p.showStep(w, r, s, infoFlash(s.Notice), http.StatusOK)
+}
+
+// describeSignIn has what trusted devices show about a sign-in in this browser.
+func describeSignIn(r *http.Request, l texts.Language) wire.NewSignIn {
+	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r, l)}
+	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: browser}
+	if at := clientAddress(r); at.IsValid() {
+		q.Address = at.String()
+	}
+	return q
+}
+
+// beginSignIn makes room if the account has too many open sign-ins, as the cluster does from feature level 5 on. Otherwise, some closed
+// windows would lock its owner out.
+func (p *secondFactor) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
+	in, attempt, err := p.signIns.Begin(r.Context(), account, q)
+	if problemName(err) != "limit" {
+		return in, attempt, err
+	}
+	a, unread := p.Cluster.GetAccount(r.Context(), account)
+	if unread != nil || len(a.SignIns) == 0 {
+		return in, attempt, err
+	}
+	oldest := slices.MinFunc(a.SignIns, func(x, y wire.SignIn) int { return x.BegunAt.Compare(y.BegunAt) })
+	_ = p.Cluster.CancelSignIn(r.Context(), account, oldest.ID) // the next call tells
+	return p.signIns.Begin(r.Context(), account, q)
+}
