@@ -239,7 +239,9 @@ func (p *myAccount) hasRecentProof(r *http.Request, c accountChange, maxAge time
 // lacksRequiredPasskey reports that policy demands a passkey, that the account has one by now, and that the session has used none. If
 // the policy can't be read, the step-up says so.
 func (p *myAccount) lacksRequiredPasskey(r *http.Request, c accountChange) bool {
-	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return !credential.IsAllowedPasskey(k) })
+	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool {
+		return !credential.IsAllowedPasskey(k)
+	})
 	if len(passkeys) == 0 || slices.ContainsFunc(passkeys, func(k wire.Credential) bool { return c.By[k.ID] != 0 }) {
 		return false
 	}

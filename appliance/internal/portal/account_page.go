@@ -209,7 +209,8 @@ func (p *myAccount) describeQuestion(r *http.Request, c accountChange, question 
 		data["Name"], data["Added"] = named.Label(), l.FormatValue(k.AddedAt)
 		data["MayPromptIt"] = c.isBorrowed && k.Device != nil && k.State == wire.StateActive && data["Do"] != "lost"
 	}
-	data["HasBackupCodes"] = slices.ContainsFunc(c.account.Credentials, credential.HasBackupCodes) && !c.account.Protection.KeysOnly
+	hasBackupCodes := slices.ContainsFunc(c.account.Credentials, credential.HasBackupCodes)
+	data["HasBackupCodes"] = hasBackupCodes && !c.account.Protection.KeysOnly
 	isAnother := func(k wire.Credential) bool { return k.ID != id && credential.IsWorkingFactor(k) }
 	if id != "" && !slices.ContainsFunc(c.account.Credentials, isAnother) {
 		data["Warning"] = "ask.locks-out"

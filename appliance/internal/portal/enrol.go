@@ -275,7 +275,8 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 		if by, said := p.checkFirstCode(w, r, e, a); said.Bad {
 			p.showSeed(w, r, e, &wire.Issued{}, said)
 		} else {
-			offersPasskey := e.Link != "" && !slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey) && p.fetchInvitationOffer(r).PasskeyLater
+			hasPasskey := slices.ContainsFunc(a.Credentials, credential.IsAllowedPasskey)
+			offersPasskey := e.Link != "" && !hasPasskey && p.fetchInvitationOffer(r).PasskeyLater
 			p.finishEnrolment(w, r, a, issuedCodes{Login: e.Login, Enrolled: withApp, Proof: by, OffersPasskey: offersPasskey})
 		}
 	}

@@ -26,7 +26,8 @@ type newcomer struct {
 
 // isNewcomer reports whether an account has never had a factor, and nobody has closed it.
 func isNewcomer(a *wire.Account) bool {
-	return !a.HadFactor && a.SuspendedAt.IsZero() && pendingResetTime(a).IsZero() && !slices.ContainsFunc(a.Credentials, credential.IsFactor)
+	hasFactor := slices.ContainsFunc(a.Credentials, credential.IsFactor)
+	return !a.HadFactor && a.SuspendedAt.IsZero() && pendingResetTime(a).IsZero() && !hasFactor
 }
 
 var invitationNeededPage = notePage("note.invitation-needed")

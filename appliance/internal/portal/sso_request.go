@@ -106,7 +106,9 @@ func (p *oidcRequests) canEnrolAtPrompt(q oidc.Request) bool {
 }
 
 // enrolAtPrompt lets a newcomer enrol, if their client allows it. Unless it has answered, the prompt goes on.
-func (p *oidcRequests) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
+func (p *oidcRequests) enrolAtPrompt(
+	w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person,
+) (answered bool) {
 	if !p.canEnrolAtPrompt(q) {
 		return false
 	}

@@ -102,7 +102,9 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s stepR
 
 // waiveSignIn has the cluster accept a sign-in without a second factor, and returns its session key.
 // The key is zero if the user needs a second factor here.
-func (p *waivers) waiveSignIn(w http.ResponseWriter, r *http.Request, s stepRequest, person directory.Person, d access.Decision) (keyRef, error) {
+func (p *waivers) waiveSignIn(
+	w http.ResponseWriter, r *http.Request, s stepRequest, person directory.Person, d access.Decision,
+) (keyRef, error) {
 	q := requestOfStep(s)
 	waiver, err := p.rules.gate.FindWaiver(r.Context(), d.List, access.Request{Application: p.rules.findApplication(q.Client), Person: person}, s.Account)
 	if waiver == nil || q.DemandsFactor || d.FindRuleAgainst(wire.Waived) != "" {

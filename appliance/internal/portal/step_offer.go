@@ -62,7 +62,8 @@ func (s step) offerMethods(a *wire.Account, in *wire.SignIn) offeredMethods {
 	}
 	takesOTP := slices.Contains(methods, wire.MethodOTP) && s.isMethodAllowed(methodOTP)
 	o := offeredMethods{
-		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices, App: takesOTP && slices.ContainsFunc(a.Credentials, credential.IsActiveApp),
+		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices,
+		App:         takesOTP && slices.ContainsFunc(a.Credentials, credential.IsActiveApp),
 		Unreachable: in.Unreachable, NoTexts: !s.isMethodAllowed(methodText), NoCalls: !s.isMethodAllowed(methodCall),
 	}
 	// The cluster lists backup codes for some accounts that have none, because it can't know that the password was checked.

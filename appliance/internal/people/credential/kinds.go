@@ -36,7 +36,9 @@ func IsEverydayFactor(k wire.Credential) bool {
 func HasBackupCodes(k wire.Credential) bool { return k.Kind == wire.KindBackupCodes && Works(k) }
 
 // IsWorkingDevice reports whether a credential is a trusted device that works, and that the policy lets show codes.
-func IsWorkingDevice(k wire.Credential) bool { return k.Device != nil && Works(k) && k.Device.ShowsCodes }
+func IsWorkingDevice(k wire.Credential) bool {
+	return k.Device != nil && Works(k) && k.Device.ShowsCodes
+}
 
 // IsActiveApp reports whether a credential is an authenticator app whose code counts. That includes its first code.
 func IsActiveApp(k wire.Credential) bool { return k.Kind == wire.KindAuthenticator && IsActive(k) }
@@ -64,7 +66,11 @@ func IsWaitingPasskey(k wire.Credential) bool {
 func IsUnspentPass(k wire.Credential) bool { return k.Kind == wire.KindTemporaryPass && Works(k) }
 
 // IsReadyPassAt is IsUnspentPass, but false during the pass's waiting period.
-func IsReadyPassAt(k wire.Credential, now time.Time) bool { return IsUnspentPass(k) && isReadyAt(k, now) }
+func IsReadyPassAt(k wire.Credential, now time.Time) bool {
+	return IsUnspentPass(k) && isReadyAt(k, now)
+}
 
 // IsWorkingPassAt is IsReadyPassAt, but false after the pass has expired.
-func IsWorkingPassAt(k wire.Credential, now time.Time) bool { return IsUnspentPass(k) && WorksAt(k, now) }
+func IsWorkingPassAt(k wire.Credential, now time.Time) bool {
+	return IsUnspentPass(k) && WorksAt(k, now)
+}
