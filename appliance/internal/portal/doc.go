@@ -6,33 +6,40 @@
 // A link has its token after #, which browsers send to no server. Opening it changes nothing, so mail scanners do no harm. Every wrong
 // link gets the same page, whether or not its account exists, and so does a wrong password for a recovery.
 //
-// [Portal] only builds the flows and routes requests to them. Each flow embeds site, copies the settings that it needs from [Config]
-// under the same names, and has a field for each flow that it calls. A flow names only flows that stand above it in this list. The few
-// calls in the other direction are callbacks: see flows.setCallbacks and stepCallbacks.
+// # Rooms
 //
-//	site               site.go              pages, flash messages, languages, seals, tickets, the policy
-//	keptPages          site_kept_page.go         an address for the answer to each form; a part of site
-//	people             session_owner.go             passwords and owners, by the directory
-//	detours            session_detour.go            the OpenID request that waits while its person is elsewhere
-//	sessions           session.go           the session of "my account"
-//	openSignIns        step_open_signins.go      the sign-ins that a browser can go on with
-//	secondFactor       step.go              the step that asks for a code, a passkey or a device
-//	deviceSetup        enrol_device.go      the device's app, and the way to it
-//	phoneNumbers       enrol_phone_number.go      checks of phone numbers
-//	protection         enrol_protection.go        turning two-factor protection on and off
-//	oidcRequests       sso_request.go      answers to OpenID requests in a browser
-//	enrolmentFlow      enrol.go             invitations, first credentials, new passkeys, backup codes
-//	ssoSessions        session_sso.go       the sessions of single sign-on
-//	logoutFlow         sso_logout.go            ending sessions
-//	myAccount          account.go           the first page and its changes
-//	singleSignOn       sso.go               sign-in for ordinary OpenID clients
-//	expiredPasswords   password_expired.go  changing an expired password
-//	recoveryFlow       recovery.go          recovering an account
-//	passwordResetFlow  password_reset.go    setting a password with a device
-//	vetoFlow           recovery_veto.go              stopping a change that waits
-//	tokenEndpoints     sso_provider.go          discovery, keys, pushed requests, tokens, userinfo
-//	promptFlow         sso_prompt.go            the authorisation endpoint and its second factor
-//	notices            recovery_notices.go           mail about the cluster's notices
+// The first word of a file's name is its room. A file uses only its own room and those above it in this list, which
+// tests/rooms_test.go enforces.
+//
+//	site      pages, flash messages, languages, seals, tickets, the policy
+//	session   who is here, and may they enter: passwords, proofs, sessions, detours, access rules
+//	step      the second factor: a code, a passkey or a device
+//	enrol     invitations, new credentials, backup codes, two-factor protection
+//	sso       OpenID Connect: prompts, single sign-on, waivers, tokens, logout
+//	account   "My account" and its changes
+//	password  changing, renewing and resetting a password
+//	recovery  recovering an account, vetoes, mail about the cluster's notices
+//	portal    the settings, and the wiring of all flows
+//
+// [Portal] only builds the flows and routes requests to them. Each flow embeds site, copies the settings that it needs
+// from [Config] under the same names, and has a field for each flow that it calls. The four calls into a later room or
+// flow are callbacks: see flows.setCallbacks.
+//
+// # Asking for a second factor
+//
+// The room step knows neither OpenID nor "My account". A flow registers a purpose with secondFactor, and passes a
+// stepRequest with that purpose's name to secondFactor.begin. The answer comes in a later request, perhaps at another
+// portal, and goes to the purpose's hooks. step_purpose.go has these types.
+//
+// To make the steps of one purpose differ, add a field to terms, set it in that purpose's describe, and pin it in
+// portal_terms_test.go. accessRules decides who may enter; admission applies that to a step, and answers the browser.
+//
+// # What never changes
+//
+// During an upgrade, portals of two releases serve one browser. So routes, cookie names, the purposes of seals, sealed
+// field names, the names of pages and of steps' purposes, and the input of digestStep stay. An older portal drops unknown
+// fields when it seals a value again, so a new field must never restrict anything. portal_sealed_test.go has the list of
+// sealed types.
 //
 // It may import the groups people and base, and reaches the cluster only through its API.
 package portal
