@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/api/client"
 )
 
 // serverTimeout bounds all steps with one server, so that a server that hangs leaves time for another.
@@ -76,7 +78,7 @@ func (d *Directory) connect(ctx context.Context, s server) (connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
 	began := time.Now()
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", s.address)
+	socket, err := client.Dialer{}.DialContext(ctx, "tcp", s.address)
 	if err != nil {
 		return connection{}, err
 	}
