@@ -440,7 +440,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A directory server does not answer a connector. The label `server` is its place in `urls`.
+          summary: A directory server does not answer a connector, or too slowly. The label `server` is its place in `urls`.
           runbook: Run the connector's `check`. See "When a server fails" in directory.md.
       - alert: StrongroomGroupMissing
         expr: strongroom_connector_group_missing > 0 or on (job, instance) strongroom_connector_missing_groups > 0

@@ -9,6 +9,12 @@ tests:
       - {series: 'strongroom_ready{job="strongroom", instance="n1", check="quorum"}', values: '1x240 0x240'}
       - {series: 'strongroom_raft_members{job="strongroom", instance="n1"}', values: '3x240 2x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="module-slow"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="link-cut"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="webhook-blocked"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="disk-slow"}', values: '0x240 1x240'}
+      - {series: 'strongroom_connector_task_failing{job="connectors-strongroom", instance="c2", task="writing its own log"}', values: '0x240 1x240'}
+      - {series: 'strongroom_connector_clock_offset_seconds{job="connectors-strongroom", instance="c2"}', values: '9x240 -11x240'}
+      - {series: 'strongroom_connector_stale_nodes{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_clock_offset_seconds{job="strongroom", instance="n1"}', values: '0.4x240 -0.6x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="machine-fault", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="upkeep-fails", severity="warning"}', values: '0x240 1x240'}
@@ -72,6 +78,12 @@ tests:
           - {labels: '{alertname="StrongroomNodeNotReady"}', value: 1}
           - {labels: '{alertname="StrongroomModuleSlow"}', value: 1}
           - {labels: '{alertname="StrongroomClockOff"}', value: 1}
+          - {labels: '{alertname="StrongroomLinkCut"}', value: 1}
+          - {labels: '{alertname="StrongroomWebhookBlocked"}', value: 1}
+          - {labels: '{alertname="StrongroomDiskSlow"}', value: 1}
+          - {labels: '{alertname="StrongroomConnectorTaskFails"}', value: 1}
+          - {labels: '{alertname="StrongroomConnectorClockOff"}', value: 1}
+          - {labels: '{alertname="StrongroomConnectorNodesStale"}', value: 1}
           - {labels: '{alertname="StrongroomClockSteps"}', value: 1}
           - {labels: '{alertname="StrongroomMachineFault"}', value: 1}
           - {labels: '{alertname="StrongroomUpkeepFails"}', value: 1}
