@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -22,6 +23,8 @@ import (
 const maxAnswer = 64 << 20
 
 type call struct {
+	began time.Time // zero if the call may take long at a healthy node
+
 	method, path      string        // path with its query, escaped
 	body              []byte        // nil: none
 	hasIdempotencyKey bool          // it has an Idempotency-Key, so that a repetition has no second effect
@@ -151,6 +154,9 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 	if patience.MakesSeed(k.path, k.body) {
 		k.extraWait += enrolmentWait
 	}
+	if k.extraWait == 0 {
+		k.began = time.Now()
+	}
 	if k.isSignInOrLink() || ctx.Value(oneRoundContext{}) != nil {
 		k.endsIfBusy = true
 	}
@@ -169,6 +175,7 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 		return c.sendToNode(ctx, addr, k, key)
 	}
 	var unknown error // the first failure after which the call may have been done
+	var cause error   // the last failure, unless that only says that the caller's time is up
 	keyRetry := c.newKeyRefusalRetry()
 	for r := c.nodes.newFailover(); ; {
 		at, addr := r.nextNode()
@@ -205,11 +212,14 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 		if unknown == nil && failure.effect == wire.EffectUnknown && k.method != http.MethodGet {
 			unknown = failure.err
 		}
+		if cause == nil || ctx.Err() == nil || !errors.Is(failure.err, ctx.Err()) {
+			cause = failure.err
+		}
 		if unknown == nil && k.endsIfBusy && r.isClusterBusy() {
 			return nil, r.addOverload(exhaustedError(nil, failure.err, nil))
 		}
 		if unknown != nil && k.unsafeToRepeat || !r.waitForRetry(ctx, failure.permanent) {
-			return nil, r.addOverload(exhaustedError(unknown, failure.err, ctx.Err()))
+			return nil, r.addOverload(exhaustedError(unknown, cause, ctx.Err()))
 		}
 	}
 }
@@ -315,7 +325,7 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	}
 
 	problem := parseProblem(addr, answer, read)
-	c.noteProblem(addr, problem)
+	c.noteProblem(addr, cmp.Or(k.began, time.Now()), problem)
 	return nil, problem
 }
 

@@ -22,23 +22,27 @@ type route struct {
 
 // outage is the time in which an address has answered that it is unavailable.
 type outage struct {
-	first, last   time.Time // of such answers; zero: there is no outage
+	since, last   time.Time // last is that of the newest such answer; zero: there is no outage
+	isRepeated    bool      // there was more than one
 	reconnectedAt time.Time
 }
 
-func (o *outage) noteUnavailable(now time.Time) {
-	if now.Sub(o.last) > reconnectInterval {
-		o.first = now
+// noteUnavailable records such an answer to a call. The call's own wait counts, because a node that is cut off holds requests
+// for some seconds before it is sure of that.
+func (o *outage) noteUnavailable(callBegan, now time.Time) {
+	o.isRepeated = now.Sub(o.last) <= reconnectInterval
+	if !o.isRepeated {
+		o.since = callBegan
 	}
 	o.last = now
 }
 
-func (o *outage) end() { o.first, o.last = time.Time{}, time.Time{} }
+func (o *outage) end() { *o = outage{reconnectedAt: o.reconnectedAt} }
 
 // takeReconnection reports whether to connect again now.
 func (o *outage) takeReconnection(now time.Time) bool {
-	isOngoing := now.Sub(o.last) <= reconnectInterval && o.last.After(o.first)
-	if !isOngoing || now.Sub(o.first) < reconnectAfter || now.Sub(o.reconnectedAt) < reconnectInterval {
+	isOngoing := now.Sub(o.last) <= reconnectInterval && o.isRepeated
+	if !isOngoing || now.Sub(o.since) < reconnectAfter || now.Sub(o.reconnectedAt) < reconnectInterval {
 		return false
 	}
 
@@ -76,7 +80,7 @@ func (c *Client) reconnect() {
 }
 
 // noteProblem records the error of a node's answer.
-func (c *Client) noteProblem(address string, err error) {
+func (c *Client) noteProblem(address string, callBegan time.Time, err error) {
 	if failure, isFailure := err.(*attemptError); isFailure {
 		err = failure.err
 	}
@@ -86,7 +90,7 @@ func (c *Client) noteProblem(address string, err error) {
 
 	c.tlsMu.Lock()
 	defer c.tlsMu.Unlock()
-	c.routes[address].outage.noteUnavailable(time.Now())
+	c.routes[address].outage.noteUnavailable(callBegan, time.Now())
 }
 
 // noteSuccess records that a call has succeeded. Most reads prove nothing, because a node without a quorum answers them too.

@@ -66,3 +66,21 @@ func TestClientConnectsAgainOnlyAfterLastingUnavailability(t *testing.T) {
 		})
 	}
 }
+
+// A node that is cut off needs up to three seconds to be sure of that. The client must be gone within five.
+func TestWaitForTheFirstRefusalCounts(t *testing.T) {
+	const pause = 250 * time.Millisecond
+	for waited, want := range map[time.Duration]time.Duration{0: 2 * time.Second, time.Second: time.Second, 3 * time.Second: pause} {
+		var o outage
+		first := time.Now()
+		o.noteUnavailable(first.Add(-waited), first)
+
+		var after time.Duration
+		for ; !o.takeReconnection(first.Add(after)); after += pause {
+			o.noteUnavailable(first.Add(after), first.Add(after))
+		}
+		if after != want {
+			t.Errorf("after a wait of %v, it connects again %v after the first refusal, want %v", waited, after, want)
+		}
+	}
+}

@@ -158,7 +158,7 @@ func (s *stream) readFromNode(ctx context.Context, addr string, fn func(serverEv
 	if answer.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(answer.Body, maxEventData))
 		problem := parseProblem(addr, answer, body)
-		s.client.noteProblem(addr, problem)
+		s.client.noteProblem(addr, time.Now(), problem)
 		return false, problem
 	}
 	alive := func() {
