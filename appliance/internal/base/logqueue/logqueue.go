@@ -10,8 +10,10 @@ import (
 	"io"
 	"log"
 	"os"
+	"os/signal"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -95,7 +97,11 @@ func (w *Writer) drain() {
 		if !hasMore {
 			return
 		}
-		_, _ = w.journal.Write(line) // there is nowhere to report a failure
+		if _, err := w.journal.Write(line); err != nil {
+			w.mu.Lock()
+			w.dropped++
+			w.mu.Unlock()
+		}
 	}
 }
 
@@ -165,6 +171,9 @@ var ofProcess atomic.Pointer[Writer]
 // Install returns a Writer for a service's standard error, and makes it that of the process. The standard library's own
 // logger, which net/http uses, then writes to it too.
 func Install(stderr io.Writer) *Writer {
+	// Go ends a program whose standard error has lost its reader, unless it asks for this signal.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+
 	w := New(stderr)
 	ofProcess.Store(w)
 	log.SetOutput(w)

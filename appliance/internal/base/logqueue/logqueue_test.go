@@ -2,6 +2,8 @@ package logqueue
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -68,5 +70,29 @@ func TestBlockedJournalCostsOldLinesAndNoTime(t *testing.T) {
 				t.Errorf("the journal has %.2200q, and ends with %q", text, text[len(text)-20:])
 			}
 		})
+	}
+}
+
+func TestServiceOutlivesItsJournal(t *testing.T) {
+	const childVariable = "STRONGROOM_LOGQUEUE_CHILD"
+	if os.Getenv(childVariable) != "" {
+		w := Install(os.Stderr)
+		fmt.Fprintln(w, "nobody reads this")
+		w.Flush()
+		fmt.Println("dropped:", w.Dropped())
+		return
+	}
+
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	reader.Close()
+
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env, child.Stderr = append(os.Environ(), childVariable+"=1"), writer
+	if printed, err := child.Output(); err != nil || !strings.Contains(string(printed), "dropped: 1") {
+		t.Errorf("the service has printed %q, and ended with %v", printed, err)
 	}
 }
