@@ -97,9 +97,40 @@ func (m *monitor) repeatTask(ctx context.Context, name string, limit time.Durati
 	}
 }
 
+const (
+	mailTask = "talking to the mail server"
+	// maxMailRecheckPause keeps a wrong password from locking the sender's account.
+	maxMailRecheckPause = 15 * time.Minute
+)
+
 // watchMail reports a mail server that is slow or fails. server may be nil.
-func (m *monitor) watchMail(server *mail.Server) {
+func (m *monitor) watchMail(ctx context.Context, server *mail.Server) {
 	if server != nil {
-		server.Observe(func() func(error) { return m.tasks.begin("talking to the mail server", mailStallLimit) })
+		server.Observe(func() func(error) { return m.tasks.begin(mailTask, mailStallLimit) })
+		go m.tasks.recheckWhileFailed(ctx, mailTask, server.Ready)
 	}
+}
+
+// recheckWhileFailed ends the report of a failed task that may not run again for days, as when another portal has sent
+// the emails that were waiting. check must record its own run.
+func (w *taskWatch) recheckWhileFailed(ctx context.Context, name string, check func(context.Context) error) {
+	for pause := watchInterval; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+
+		if w.hasFailed(name) && check(ctx) != nil {
+			pause = min(2*pause, maxMailRecheckPause)
+		} else {
+			pause = watchInterval
+		}
+	}
+}
+
+func (w *taskWatch) hasFailed(name string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tasks[name].hasFailed
 }

@@ -101,7 +101,6 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	s.addPortalChecks(c, settings.OIDC)
 	if c.Mail != nil {
 		s.uncheckedPeers = append(s.uncheckedPeers, "the mail server")
-		s.watchMail(c.Mail)
 	}
 	if c.Push != nil {
 		s.addAdvisoryProbe(c.Push.Probe)
@@ -132,6 +131,7 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 			stopLogouts := logouts.Start(ctx)
 			defer stopLogouts()
 		}
+		s.watchMail(ctx, c.Mail)
 		stop := followNotices(ctx)
 		defer stop()
 		return listener.serve(ctx, s, listener.withAddressForRules(settings.Proxies, pages))
