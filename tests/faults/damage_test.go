@@ -68,6 +68,22 @@ func TestDamagedFileIsHarmlessOrNamed(t *testing.T) {
 		})
 	}
 
+	t.Run("fork.json emptied", func(t *testing.T) { // only a node that has found two histories has this file
+		path := n.damage(t, "fork.json", nil)
+		rig.Check(t, n.PowerOn(rig.Deadline(t, rig.Patience)))
+		rig.Eventually(t, func(ctx context.Context) error {
+			if err := n.Ready(ctx); !strings.Contains(fmt.Sprint(err), "not ready: log") {
+				return fmt.Errorf("the node has forgotten the fork: %v", err)
+			}
+			return nil
+		})
+		logs, err := n.Logs()
+		rig.Check(t, err)
+		if !strings.Contains(logs, path) {
+			t.Errorf("the log doesn't name %s:\n%s", path, logs)
+		}
+	})
+
 	t.Run("chain.pem reissued", func(t *testing.T) {
 		n.damage(t, "chain.pem", nil)
 		rig.Check(t, n.rack.Restore(rig.Deadline(t, rig.Patience), n.Chassis))
@@ -146,6 +162,7 @@ func (n *crashedNode) listRepairs(t *testing.T) map[string]func(path string) err
 		"authority.pem":          write(string(authority)),
 		"signed-checkpoint.json": os.Remove,
 		"fence.cbor":             os.Remove,
+		"fork.json":              os.Remove,
 		marks[0]:                 os.Remove,
 	}
 }
