@@ -4,19 +4,12 @@ import (
 	_ "embed"
 	"fmt"
 	"os"
-	"os/exec"
-	"regexp"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 	"unsafe"
-
-	firmwaresim "strongroom.internal/firmware-sim"
-	"strongroom.internal/tests/inputs"
-	"strongroom.internal/tests/need"
 )
 
 //go:embed testdata/clock.c
@@ -46,30 +39,31 @@ func RunAt(t *testing.T, date string, test func()) {
 		return
 	}
 
-	inputs.AddFiles("testdata") // only the new process reads it
+	ownShift, _ := strconv.ParseInt(os.Getenv(shiftVariable), 10, 64) // 0, unless this process has another date too
+	clock := newShiftedClock(t, ownShift+start.Unix()-time.Now().Unix())
+	runAgain(t, "at "+date, syscall.SysProcAttr{}, append(clock.Env, shiftedTestVariable+"="+t.Name()))
+}
+
+// ShiftedClock is a wall clock for the programs that have its variables.
+type ShiftedClock struct {
+	Env []string
+
+	t           testing.TB
+	advanceFile string
+}
+
+// NewShiftedClock returns a clock that is right until Advance is called.
+func NewShiftedClock(t testing.TB) *ShiftedClock { return newShiftedClock(t, 0) }
+
+func newShiftedClock(t testing.TB, seconds int64) *ShiftedClock {
+	t.Helper()
 	dir := t.TempDir()
 	Write(t, dir+"/clock.c", clockSource)
 	Shell(t, dir, "gcc -shared -fPIC -O2 -Wall -Werror -Wl,-z,now -o clock.so clock.c")
 
-	onlyThisTest := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	again := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=15m", "-test.run="+onlyThisTest)
-	again.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	again.Env = append(os.Environ(), firmwaresim.BinaryVariable+"="+Binary(t), shiftedTestVariable+"="+t.Name())
-
-	ownShift, _ := strconv.ParseInt(os.Getenv(shiftVariable), 10, 64) // 0, unless this process has another date too
-	shift := ownShift + start.Unix() - time.Now().Unix()
-	again.Env = append(again.Env, "LD_PRELOAD="+dir+"/clock.so", fmt.Sprint(shiftVariable, "=", shift))
-	again.Env = append(again.Env, advanceVariable+"="+Write(t, dir+"/advance", string(make([]byte, advanceSize))))
-
-	printed, err := again.CombinedOutput()
-	if err == nil {
-		need.SkipIfChildSkipped(t, string(printed))
-	}
-	if err != nil || !strings.Contains(string(printed), "--- PASS: "+t.Name()+" ") {
-		t.Errorf("the test hasn't passed at %s: %v\n%s", date, err, printed)
-	} else if testing.Verbose() {
-		t.Logf("at %s:\n%s", date, printed)
-	}
+	c := &ShiftedClock{t: t, advanceFile: Write(t, dir+"/advance", string(make([]byte, advanceSize)))}
+	c.Env = []string{"LD_PRELOAD=" + dir + "/clock.so", fmt.Sprint(shiftVariable, "=", seconds), advanceVariable + "=" + c.advanceFile}
+	return c
 }
 
 // ClockEnv returns the variables that give the date of RunAt to a program that doesn't inherit the test's environment.
@@ -88,7 +82,14 @@ func ClockEnv() (env []string) {
 // No timer fires because of it. A running node follows a large step only after cluster.ConfirmClock.
 func AdvanceClock(t testing.TB, by time.Duration) {
 	t.Helper()
-	file, err := os.OpenFile(os.Getenv(advanceVariable), os.O_RDWR, 0)
+	(&ShiftedClock{t: t, advanceFile: os.Getenv(advanceVariable)}).Advance(by)
+}
+
+// Advance steps the clock by whole seconds.
+func (c *ShiftedClock) Advance(by time.Duration) {
+	t := c.t
+	t.Helper()
+	file, err := os.OpenFile(c.advanceFile, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatalf("only a test under RunAt can advance the clock: %v", err)
 	}

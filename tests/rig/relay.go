@@ -3,8 +3,13 @@ package rig
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -22,6 +27,9 @@ type Relay struct {
 	cutLink context.CancelFunc
 	dropped int
 	delay   time.Duration
+
+	clients    map[net.Conn]bool // that are connected
+	cutProcess int               // 0: none
 }
 
 // StartRelay forwards to a loopback address until the test ends.
@@ -33,7 +41,7 @@ func StartRelay(t testing.TB, server string) *Relay {
 	Check(t, err)
 	t.Cleanup(func() { _ = listener.Close() })
 
-	r := &Relay{Address: listener.Addr().String(), t: t, server: server}
+	r := &Relay{Address: listener.Addr().String(), t: t, server: server, clients: map[net.Conn]bool{}}
 	r.Restore()
 	go func() {
 		for {
@@ -54,12 +62,67 @@ func (r *Relay) Cut() {
 	r.cutLink()
 }
 
-// Restore undoes Cut.
+// CutProcess is Cut for the connections of one process.
+func (r *Relay) CutProcess(pid int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cutProcess = pid
+	for client := range r.clients {
+		if isConnectedBy(pid, client) {
+			_ = client.Close()
+		}
+	}
+}
+
+// HasClient reports whether a process is connected through the relay.
+func (r *Relay) HasClient(pid int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for client := range r.clients {
+		if isConnectedBy(pid, client) {
+			return true
+		}
+	}
+	return false
+}
+
+// admit records a new connection, unless its process is cut off.
+func (r *Relay) admit(client net.Conn) (leave func(), isAdmitted bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cutProcess != 0 && isConnectedBy(r.cutProcess, client) {
+		return nil, false
+	}
+
+	r.clients[client] = true
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.clients, client)
+	}, true
+}
+
+// isConnectedBy reports whether a process has the other end of a loopback connection. proc(5) has the formats.
+func isConnectedBy(pid int, conn net.Conn) bool {
+	from, to := conn.RemoteAddr().(*net.TCPAddr).Port, conn.LocalAddr().(*net.TCPAddr).Port
+	table, _ := os.ReadFile("/proc/net/tcp")
+	row := regexp.MustCompile(fmt.Sprintf(`:%04X \w+:%04X(?: +\S+){6} +(\d+)`, from, to)).FindSubmatch(table)
+
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	return row != nil && slices.ContainsFunc(files, func(file string) bool {
+		target, _ := os.Readlink(file)
+		return target == "socket:["+string(row[1])+"]"
+	})
+}
+
+// Restore undoes Cut and CutProcess.
 func (r *Relay) Restore() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.link, r.cutLink = context.WithCancel(r.t.Context())
-	r.dropped = 0
+	if r.link == nil || r.link.Err() != nil {
+		r.link, r.cutLink = context.WithCancel(r.t.Context())
+	}
+	r.dropped, r.cutProcess = 0, 0
 }
 
 // SetDelay delays each chunk from the server to the client, also on open connections. Zero ends that. The delays of
@@ -79,6 +142,12 @@ func (r *Relay) CountDropped() int {
 
 func (r *Relay) forward(client net.Conn) {
 	defer client.Close()
+	leave, isAdmitted := r.admit(client)
+	if !isAdmitted {
+		return
+	}
+	defer leave()
+
 	r.mu.Lock()
 	link := r.link
 	if link.Err() != nil {

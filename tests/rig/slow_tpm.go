@@ -52,8 +52,9 @@ func SlowDownTPM(t testing.TB, configFile string, speed swtpm.Speed) *SlowTPM {
 	return chip
 }
 
-// CreateOnSlowTPMs creates a cluster on three TPMs that are slow from their first command on.
-func CreateOnSlowTPMs(t testing.TB, speed swtpm.Speed) (*Rack, []*SlowTPM) {
+// CreateOnSlowTPMs creates a cluster on three TPMs that are slow from their first command on. prepare can change the
+// configuration of each node before that.
+func CreateOnSlowTPMs(t testing.TB, speed swtpm.Speed, prepare ...func(*firmwaresim.Chassis)) (*Rack, []*SlowTPM) {
 	t.Helper()
 	ctx := Deadline(t, 2*powerUpTimeout)
 	config := firmwaresim.Config{Dir: t.TempDir(), Binary: Binary(t), Hardware: firmwaresim.TPM}
@@ -63,6 +64,9 @@ func CreateOnSlowTPMs(t testing.TB, speed swtpm.Speed) (*Rack, []*SlowTPM) {
 	var chips []*SlowTPM
 	for _, c := range empty.Chassis {
 		chips = append(chips, SlowDownTPM(t, c.ConfigFile(), speed))
+		for _, change := range prepare {
+			change(c)
+		}
 	}
 
 	rack, err := up(ctx, empty)

@@ -132,7 +132,7 @@ func (d *deployment) startConnectors() {
 		return new(net.Dialer).DialContext(ctx, network, portal)
 	}}
 
-	d.applyCompanyFile(map[string]any{
+	d.applyCompanyFile("testdata/bystanders.toml", map[string]any{
 		"Folder": d.dir, "Directory": d.Directory, "FirstDirectoryServer": d.firstDirectoryServer.Address,
 		"Portal": portal, "PortalURL": d.PortalURL, "RADIUS": d.RADIUSAddress, "RADIUSMetrics": d.radiusMetrics,
 		"SMS": sms, "SMSProvider": d.smsProvider.Address, "MailServer": d.mailServer.Address, "SIEM": d.siem.Address,
@@ -147,9 +147,9 @@ func (d *deployment) startConnectors() {
 	d.T.Cleanup(d.Web.CloseIdleConnections)
 }
 
-func (d *deployment) applyCompanyFile(values map[string]any) {
+func (d *deployment) applyCompanyFile(path string, values map[string]any) {
 	var text strings.Builder
-	rig.Check(d.T, template.Must(template.ParseFiles("testdata/bystanders.toml")).Execute(&text, values))
+	rig.Check(d.T, template.Must(template.ParseFiles(path)).Execute(&text, values))
 	apply := []string{
 		"connect", "apply", "--file", rig.Write(d.T, d.path("company.toml"), text.String()),
 		"--secret", "ldap.secret=" + d.Directory.PasswordFile,

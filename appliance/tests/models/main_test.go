@@ -12,13 +12,14 @@
 // In reach_test.go, a person with a password and one factor tries to get further than the rules allow.
 // In intruder_test.go, an attacker gets in once, and must have nothing left after each response that we recommend.
 // bystander_test.go asks the opposite: do uninvolved users still get in after routine events? A new safeguard needs a
-// row in its routineEvents or its lockoutExceptions.
+// row in its routineEvents or its lockoutExceptions. slow_parts_test.go does the same for parts that are slow or half work.
 //
 // A failure prints its history. To run one history alone, or many longer ones:
 //
 //	STRONGROOM_SEED=5 go test -tags e2e ./appliance/tests/models -v -run RandomHistories
 //	STRONGROOM_LONG=1 go test -tags e2e ./appliance/tests/models -timeout 1h -run RandomHistories
 //	STRONGROOM_SEED=5 STRONGROOM_EVENT=webhook go test -tags e2e ./appliance/tests/models -v -run Bystanders
+//	STRONGROOM_EVENT=disk go test -tags e2e ./appliance/tests/models -v -run SlowParts
 //
 // # Add a feature
 //
