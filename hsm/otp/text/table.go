@@ -17,6 +17,7 @@ type Table struct {
 	Notes []string
 
 	body        rowSplitter
+	headings    Header
 	header      Row            // without cells if there is none
 	columnIndex map[string]int // where each column is
 	width       int            // up to the last column that is read
@@ -44,7 +45,7 @@ func NewTable(content []byte, h Header) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.subject = h.Subject
+	t.headings, t.subject = h, h.Subject
 	t.findStateColumns(h.State)
 	if err := t.chooseAccountColumn(h.Account); err != nil {
 		return nil, err
@@ -146,7 +147,7 @@ func (t *Table) Name(column string) string {
 	return ""
 }
 
-// Rows returns the rows under the header. An error ends them: a line is longer than MaxLine.
+// Rows returns the rows under the header. An error ends them: a line is longer than MaxLine, or is another header.
 func (t *Table) Rows() iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		for s := t.body; ; {
@@ -171,6 +172,10 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 			case t.columnIndex != nil && slices.EqualFunc(row.Cells, t.header.Cells, strings.EqualFold):
 				t.addNoteOnce("line %d repeats the header, and is left out", row.Line)
 				continue
+			case t.isOtherHeader(row):
+				yield(Row{}, fmt.Errorf("line %d is a second header, and differs from that in line %d: "+
+					"split the file there, or give all rows the same columns", row.Line, t.header.Line))
+				return
 			case t.columnIndex != nil && row.Err == nil:
 				t.checkWidth(&row)
 				for i, value := range row.Cells {
@@ -184,6 +189,28 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 			}
 		}
 	}
+}
+
+// isOtherHeader reports whether a row begins a second list with other columns. One heading isn't enough, because a user
+// may be called "mail".
+func (t *Table) isOtherHeader(row Row) bool {
+	if t.columnIndex == nil || slices.ContainsFunc(row.Cells, isAddress) {
+		return false
+	}
+
+	headings := map[int]bool{}
+	for _, i := range t.headings.findColumns(row) {
+		headings[i] = true
+	}
+	for i, cell := range row.Cells {
+		isSame := func(heading string) bool { return normalizeName(heading) == normalizeName(cell) }
+		if normalizeName(cell) != "" && slices.ContainsFunc(t.header.Cells, isSame) {
+			headings[i] = true
+		}
+	}
+
+	values := slices.DeleteFunc(slices.Clone(row.Cells), func(cell string) bool { return cell == "" })
+	return len(headings) >= 2 && 2*len(headings) > len(values)
 }
 
 // isComment tells a comment from a row that begins with a value such as #1 or #N/A.
