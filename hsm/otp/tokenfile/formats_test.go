@@ -34,6 +34,11 @@ func TestExportsAreRecognisedAndRead(t *testing.T) {
 	}{
 		{UsersOATH, usersOATH, []string{"2 ann {totp SHA1 8 60} 0", "3 ben {hotp SHA1 6 0} 42", "4 cy {hotp SHA1 7 0} 9", "bad"}, "PIN is not imported"},
 		{GooglePAM, googlePAM, []string{"1  {totp SHA1 6 60} 0"}, "scratch codes"},
+		{
+			Keycloak, strings.NewReplacer(`"users"`, `"federatedUsers"`, `"username": "`, `"id": "f:7:x:`).Replace(keycloak),
+			[]string{"2 x:ann {hotp SHA256 8 0} 5", "6 x:cy {totp SHA1 6 30} 0"},
+			"the last part of their id",
+		},
 		{Keycloak, keycloak, []string{"2 ann {hotp SHA256 8 0} 5", "6 cy {totp SHA1 6 30} 0"}, "without an OTP credential are left out: 1"},
 		{Entra, "upn,serial number,secret key,timeinterval,model\no''h@x,1," + twenty32 + ",60,Fob\n", []string{"2 o'h@x {totp SHA1 6 60} 0"}, `"model"`},
 		{Authelia, "issuer,username,algorithm,digits,period,secret\nx,ann,SHA512,8,30," + twenty32 + "\n", []string{"2 ann {totp SHA512 8 30} 0"}, ""},

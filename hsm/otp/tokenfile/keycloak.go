@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,6 +22,7 @@ const maxKeycloakUser = 1 << 20
 
 // keycloakUser is what is read of Keycloak's UserRepresentation. A credential's data are JSON within strings.
 type keycloakUser struct {
+	ID          string `json:"id"`
 	Username    string `json:"username"`
 	Enabled     *bool  `json:"enabled"`
 	Credentials []struct {
@@ -162,6 +164,10 @@ func (k *keycloakExport) readUser() error {
 	if json.Unmarshal(value, &user) != nil {
 		return k.addRecord(otp.Record{Line: line}, errors.New("it is not a user as Keycloak exports one"))
 	}
+	if user.Username == "" {
+		user.Username = k.nameFederatedUser(user.ID)
+	}
+
 	before, hasPasskey := len(k.records), false
 	isDisabled := user.Enabled != nil && !*user.Enabled
 	for _, c := range user.Credentials {
@@ -194,6 +200,21 @@ func (k *keycloakExport) readUser() error {
 		k.passkeys = append(k.passkeys, ForeignKey{Kind: Passkey, Line: line, Owner: user.Username})
 	}
 	return nil
+}
+
+// nameFederatedUser returns the last part of an id of the form f:PROVIDER:NAME (Keycloak's StorageId), or "". The export has
+// no other name for a user whom it hasn't imported. The provider chooses it: LDAP takes the username.
+func (k *keycloakExport) nameFederatedUser(id string) string {
+	parts := strings.SplitN(id, ":", 3)
+	if len(parts) != 3 || parts[0] != "f" {
+		return ""
+	}
+
+	const note = "federated users have no username, so the last part of their id is taken for it; check those names"
+	if !slices.Contains(k.notes, note) {
+		k.notes = append(k.notes, note)
+	}
+	return parts[2]
 }
 
 func parseKeycloakOTP(secretData, credentialData []byte, record *otp.Record) (err error) {
