@@ -44,7 +44,8 @@ class Handler:
         return "250 OK"
 
     async def auth_XOAUTH2(self, server, args):
-        return AuthResult(success=base64.b64decode(args[1]) == b"user=2fa@acme.example\1auth=Bearer made-up\1\1", handled=False)
+        given = base64.b64decode(args[1]) if len(args) > 1 else await server.challenge_auth("")
+        return AuthResult(success=given == b"user=2fa@acme.example\1auth=Bearer made-up" + b"x" * 600 + b"\1\1", handled=False)
 
     async def handle_DATA(self, server, session, envelope):
         m = email.message_from_bytes(envelope.content, policy=email.policy.strict)
@@ -100,7 +101,8 @@ func (s *MailServer) OAuthTable(secret string) string {
 			http.Error(w, `{"error":"invalid_client"}`, http.StatusUnauthorized)
 			return
 		}
-		fmt.Fprint(w, `{"token_type":"Bearer","expires_in":3599,"access_token":"made-up"}`)
+		// The token is too long for a command. aiosmtpd takes no line of more than 1,001 bytes.
+		fmt.Fprintf(w, `{"token_type":"Bearer","expires_in":3599,"access_token":"made-up%s"}`, strings.Repeat("x", 600))
 	}))
 	endpoint.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	endpoint.StartTLS()

@@ -19,7 +19,11 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-const rightBearer = "user=2fa@acme.example\x01auth=Bearer made-up.token\x01\x01"
+// madeUpToken is as long as that of a Google service account.
+var (
+	madeUpToken = "made-up." + strings.Repeat("x", 1016)
+	rightBearer = "user=2fa@acme.example\x01auth=Bearer " + madeUpToken + "\x01\x01"
+)
 
 // startTokenEndpoint answers as RFC 6749, Section 5 says. It counts the tokens that it issues.
 func startTokenEndpoint(t *testing.T, isRight func(*http.Request) bool) (url string, authorities *x509.CertPool, issued *atomic.Int32) {
@@ -31,7 +35,7 @@ func startTokenEndpoint(t *testing.T, isRight func(*http.Request) bool) (url str
 			return
 		}
 		issued.Add(1)
-		fmt.Fprint(w, `{"token_type":"Bearer","expires_in":3599,"access_token":"made-up.token"}`)
+		fmt.Fprintf(w, `{"token_type":"Bearer","expires_in":3599,"access_token":%q}`, madeUpToken)
 	}))
 	t.Cleanup(endpoint.Close)
 	authorities.AddCert(endpoint.Certificate())

@@ -73,6 +73,12 @@ func (p *provider) serve(c *textproto.Conn) {
 			return
 		}
 		command, argument, _ := strings.Cut(line, " ")
+		if reply == "334 " { // the line answers that challenge
+			command, argument = "AUTH", "XOAUTH2 "+line
+		} else if len(line)+len("\r\n") > maxCommand {
+			reply = "555 5.5.2 Syntax error." // as Gmail does
+			continue
+		}
 		if command == "RCPT" {
 			recipient = strings.Trim(argument[len("TO:"):], "<>")
 		}
@@ -96,6 +102,9 @@ func (p *provider) answer(command, argument string) string {
 	case "EHLO":
 		return "250-hello\r\n250 AUTH LOGIN XOAUTH2"
 	case "AUTH":
+		if argument == "XOAUTH2" {
+			return "334 "
+		}
 		if argument == "XOAUTH2 "+base64.StdEncoding.EncodeToString([]byte(p.bearer)) {
 			return "235 2.7.0 Authentication successful"
 		}

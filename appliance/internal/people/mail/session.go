@@ -80,7 +80,7 @@ func (s *Server) signIn(ctx context.Context, client *smtp.Client) error {
 		if err != nil {
 			return fmt.Errorf("getting a token with [smtp.oauth]: %w", err)
 		}
-		if err := client.Auth(tokenAuth{mailbox: mailbox, token: token}); err != nil {
+		if err := client.Auth(&tokenAuth{mailbox: mailbox, token: token}); err != nil {
 			s.tokens.forget() // a permission that is granted later is only in a new token
 			return fmt.Errorf("signing in as %s with [smtp.oauth]: %w", mailbox, classify(stepSession, err))
 		}
