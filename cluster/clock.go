@@ -235,3 +235,6 @@ func (r *Raft) checkClock() error {
 			offset.Round(time.Millisecond))
 	}
 }
+
+// SinceBoot returns a clock that nobody sets. Unlike Go's monotonic clock, it goes on while the machine sleeps.
+func SinceBoot() time.Duration { return sinceBoot() }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
@@ -24,16 +25,33 @@ type leaderContact struct {
 	since      account.Time // since when it has had a leader without an outage; 0: never
 	isRecorded bool         // the state knows of any outage before since
 
+	heardSinceBoot time.Duration // heardAt by a clock that also counts the machine's sleep
+	wokeAt         account.Time  // when the machine last woke; 0: it hasn't slept
+
 	stampedAt   account.Time // of this node's last timestamp
 	stampedTerm uint64
 }
 
-// markHeard records that the node has a leader, which may be itself. The caller holds mu.
-func (c *leaderContact) markHeard(now account.Time) {
-	if time.Since(c.heardAt) >= minOutage {
+// markHeard records that the node has a leader, which may be itself. sinceBoot is cluster.SinceBoot. The caller holds mu.
+func (c *leaderContact) markHeard(now account.Time, sinceBoot time.Duration) {
+	isSilenceLong := time.Since(c.heardAt) >= minOutage
+	hasSlept := !isSilenceLong && sinceBoot-c.heardSinceBoot >= minOutage
+	if isSilenceLong || hasSlept {
 		c.since, c.isRecorded = now, false
 	}
-	c.heardAt = time.Now()
+	if hasSlept {
+		c.wokeAt = now
+	}
+	c.heardAt, c.heardSinceBoot = time.Now(), sinceBoot
+}
+
+// extendUptime is Node.ExtendUptime, after markHeard. The caller holds mu.
+func (c *leaderContact) extendUptime(uptime machine.Uptime, term uint64, now account.Time) machine.Uptime {
+	// A leader that loses its quorum also loses its term, unless they all sleep.
+	if uptime.Term == term && uptime.Last >= c.wokeAt {
+		return uptime.AddRun(uptime.Last, now)
+	}
+	return uptime.AddRun(c.since, now)
 }
 
 // recordUptime watches for outages. On the leader, it commits a timestamp each minute, and at once after an election.
@@ -62,7 +80,7 @@ func (n *Node) findDueTimestamp() (*machine.Timestamp, error) {
 	contact, now, raft := &n.contact, n.Time(), n.Members.Status()
 	contact.mu.Lock()
 	defer contact.mu.Unlock()
-	contact.markHeard(now)
+	contact.markHeard(now, cluster.SinceBoot())
 
 	if isKnown, err := n.newestState().AtLeast(machine.LevelTimestamps); err != nil || !isKnown {
 		return nil, err
@@ -93,12 +111,10 @@ func (n *Node) RequestTimestamp() {
 // ExtendUptime adds the time since the last timestamp to a record, as far as this node knows that the cluster has been
 // running. Call it only after Sync has shown that the cluster is running now.
 func (n *Node) ExtendUptime(uptime machine.Uptime, now account.Time) machine.Uptime {
-	if uptime.Term == n.Members.Status().Term { // a leader that loses its quorum also loses its term
-		return uptime.AddRun(uptime.Last, now)
-	}
-
+	term := n.Members.Status().Term
 	n.contact.mu.Lock()
 	defer n.contact.mu.Unlock()
-	n.contact.markHeard(now)
-	return uptime.AddRun(n.contact.since, now)
+
+	n.contact.markHeard(now, cluster.SinceBoot())
+	return n.contact.extendUptime(uptime, term, now)
 }
