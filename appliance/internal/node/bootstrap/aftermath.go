@@ -14,6 +14,7 @@ func SayRestoreEffects(say func(string, ...any), e account.Epoch) {
 	for _, line := range describeRestoreEffects(e, time.Now()) {
 		say("- %s", line)
 	}
+	say("if you abandon this restore, erase this node. If it starts within a day, it can stop the cluster that you keep")
 }
 
 // describeRestoreEffects says what people notice in a new epoch, and until when. account.State.Enter has the rules.
