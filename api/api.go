@@ -97,6 +97,9 @@ func NoticeBody(n node.Notice) ([]byte, error) { return server.NoticeBody(n) }
 // Policy converts a policy to the form that the cluster stores.
 func Policy(w *wire.Policy) (*account.Policy, error) { return server.Policy(w) }
 
+// CheckPolicySize returns an error if a policy doesn't fit into a request.
+func CheckPolicySize(w *wire.Policy) error { return server.CheckPolicySize(w) }
+
 // Roster checks operators and their keys, and converts them to the form that the cluster stores.
 func Roster(r *wire.Roster) (*machine.Roster, error) { return server.Roster(r) }
 

@@ -32,6 +32,8 @@ type Proposal struct {
 	// After a part of a list of links was sent: its accounts that are missing the id. They are gone, or have another id
 	// than the link replaces, or another account has theirs.
 	Unlinked []string `json:"unlinked,omitzero"`
+	// For a new proposal: the ids of its proposer's open ones that the node has dropped to make room for it.
+	Displaced []string `json:"displaced,omitzero"`
 	// The secret of a new webhook. It is shown once, to the operator who proposes it.
 	Secret Secret `json:"secret,omitzero"`
 }

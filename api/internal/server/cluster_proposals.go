@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/hiddeco/sshsig"
@@ -51,6 +52,11 @@ func (a *API) openProposal(ctx context.Context, c *call, by string, act machine.
 	if err != nil {
 		return nil, err
 	}
+	before, err := a.listOpenProposalsOf(by)
+	if err != nil {
+		return nil, err
+	}
+
 	until := account.Time(node.Moment(a.node.Time()).Add(proposalLife).Truncate(time.Second).UnixMilli())
 	_, err = a.commitClusterCommand(ctx, c, machine.Command{Propose: &machine.Propose{
 		ID: id, Until: until, Act: act, By: by, Node: a.node.NodeID, RequestedBy: c.onBehalfOf,
@@ -58,7 +64,29 @@ func (a *API) openProposal(ctx context.Context, c *call, by string, act machine.
 	if err != nil {
 		return nil, err
 	}
-	return a.readWireProposal(ctx, c, id)
+
+	opened, err := a.readWireProposal(ctx, c, id)
+	if err != nil {
+		return nil, err
+	}
+	opened.Displaced, err = node.View(a.node, func(s machine.State) (gone []string, _ error) {
+		for _, other := range before {
+			_, isKept, err := s.Proposal(other.ID)
+			if err != nil {
+				return nil, err
+			}
+			if _, hidden := proposalVisibleTo(s, c, other); !isKept && hidden == nil {
+				gone = append(gone, other.ID)
+			}
+		}
+		return gone, nil
+	})
+	return opened, err
+}
+
+func (a *API) listOpenProposalsOf(by string) ([]machine.Proposal, error) {
+	all, err := node.View(a.node, machine.State.Proposals)
+	return slices.DeleteFunc(all, func(p machine.Proposal) bool { return p.By != by || !p.Open(a.node.Time()) }), err
 }
 
 func (a *API) operatorRoster() (machine.Roster, error) {

@@ -143,6 +143,16 @@ func parseIdempotencyKey(h http.Header, required bool) (string, error) {
 	return key, nil
 }
 
+// CheckPolicySize returns an error if a policy doesn't fit into a request. Its lists can, each within its own limit.
+func CheckPolicySize(w *wire.Policy) error {
+	body, err := wire.Marshal(w)
+	if err != nil || len(body) <= maxBody {
+		return err
+	}
+	return fmt.Errorf("rules: the whole policy can have %d KiB as JSON, and has %d. Merge rules, or name fewer groups and networks",
+		maxBody>>10, len(body)>>10+1)
+}
+
 // readBody reads the whole body of a request that may have one.
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody {

@@ -208,6 +208,10 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 			return err
 		}
 		o.warnOfStaleNodes(c.Context(), cluster, o.resolvedNodes)
+		if p, is := answer.(*wire.Proposal); is && len(p.Displaced) > 0 {
+			o.Warn("you have too many open proposals, so the node has dropped " + strings.Join(p.Displaced, ", ") +
+				". Have the others approved or withdraw them, and then propose it again")
+		}
 		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && signsProposal(c) {
 			if err := checkProposalMatchesRequest(c, args, p, o.expectedLines); err != nil {
 				return err

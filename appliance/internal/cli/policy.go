@@ -89,6 +89,9 @@ difference first, add --dry-run.`,
 			if err != nil {
 				return nil, cmp.Or(findOfficerMistake(next.Officers), err)
 			}
+			if err := api.CheckPolicySize(&next); err != nil {
+				return nil, err
+			}
 			if err := o.checkRulesHaveEffects(t.Policy.Rules, next.Rules); err != nil {
 				return nil, err
 			}
