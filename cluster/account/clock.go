@@ -2,10 +2,14 @@ package account
 
 import "slices"
 
+// LevelErrorDates is the feature level from which a clock correction moves the dates back that were written during the error.
+const LevelErrorDates = 9
+
 // ClockCorrection is an event in which most nodes agreed that their clocks had been ahead, and were set back.
 type ClockCorrection struct {
 	Number uint32 // the first is 1
 	To     Time   // the time after the correction
+	From   Time   // the latest time that the wrong clocks have shown; 0 below LevelErrorDates
 }
 
 // CorrectClock returns the state as adjusted for a clock correction. If the account was used while the clocks were
@@ -27,6 +31,9 @@ func (s *State) CorrectClock(correction ClockCorrection) *State {
 
 	next.endShortLivedProofs(correction.To)
 	next.keepExpired(correction.To)
+	if correction.From != 0 {
+		next.shiftDatesOfError(correction.To, max(correction.From, s.Time))
+	}
 	next.restartWaits(correction.To)
 	next.backdateUses(correction.To)
 	next.backdateAdditions(correction.To)
@@ -76,6 +83,39 @@ func (s *State) keepExpired(now Time) {
 		s.Removable = 0
 	}
 	s.Requests = copyWithout(s.Requests, func(request Request) bool { return !request.isRecent(s.Time) })
+}
+
+// shiftDatesOfError leaves what was issued during the error only the lifetime that it had when the wrong clocks showed
+// reached. The account's own time can't tell that, because it stands still while the account is unused.
+func (s *State) shiftDatesOfError(now, reached Time) {
+	shift := func(issued Time, expires *Time) {
+		if issued > now && *expires > now {
+			*expires = now + max(*expires-reached, 0)
+		}
+	}
+	s.Credentials = copyAndEdit(s.Credentials, func(c *Credential) { shift(c.Added, &c.Expires) })
+	s.AppPasswords.List = copyAndEdit(s.AppPasswords.List, func(p *AppPassword) { shift(p.Added, &p.Expires) })
+	s.Browsers.List = copyAndEdit(s.Browsers.List, func(b *Browser) { shift(b.Added, &b.Expires) })
+
+	switch invitation := &s.Invitation; {
+	case !invitation.Reset && invitation.From > now:
+		shift(invitation.From, &invitation.Expires)
+		invitation.From = now
+	case invitation.Approved > now:
+		invitation.restartWait(now, reached)
+	}
+}
+
+// restartWait lets the whole wait of a reset begin now. Afterwards, it works for as long as it had left at reached.
+func (i *Invitation) restartWait(now, reached Time) {
+	wait, left := i.From-i.Approved, i.Expires-max(i.From, reached)
+	if left <= 0 {
+		i.Approved, i.From, i.Expires = now, min(i.From, now), min(i.Expires, now)
+		return
+	}
+
+	i.Shifted += i.Approved - now
+	i.Approved, i.From, i.Expires = now, now+wait, now+wait+left
 }
 
 // restartWaits lets the lockout, the rate limits and a recovery count from now, if they began at a later time. All

@@ -128,6 +128,45 @@ func TestClockCorrectionProlongsNothingThatWasIssuedDuringTheError(t *testing.T)
 	}
 }
 
+func TestClockCorrectionCountsTheTimeInWhichAnAccountWasUnused(t *testing.T) {
+	const issued = start + clockError
+	correction := ClockCorrection{Number: 1, To: start, From: issued + 2*hour}
+	reset := func(approved, wait, life Time) Invitation {
+		return Invitation{Approved: approved, From: approved + wait, Expires: approved + wait + life, Reset: true}
+	}
+
+	for name, c := range map[string]struct {
+		invitation  Invitation
+		from, until Time
+	}{
+		"an expired invitation":       {Invitation{From: issued, Expires: issued + hour}, start, start},
+		"an open invitation":          {Invitation{From: issued, Expires: issued + day}, start, start + day - 2*hour},
+		"a reset without a wait":      {reset(issued, 0, day), start, start + day - 2*hour},
+		"a reset that waits":          {reset(issued, day, day), start + day, start + 2*day},
+		"an expired reset":            {reset(issued, 0, hour), start, start},
+		"a reset from before":         {reset(start-hour, day, 7*day), start + day - hour, start + 8*day - hour},
+		"a reset of an earlier level": {Invitation{From: issued, Expires: issued + day, Reset: true}, issued, issued + day},
+	} {
+		prev := &State{Time: issued, Invitation: c.invitation}
+		next := prev.CorrectClock(correction)
+		if got := next.Invitation; got.From != c.from || got.Expires != c.until {
+			t.Errorf("%s works from %d until %d, want %d and %d", name, got.From, got.Expires, c.from, c.until)
+		}
+		if c.until > start && !bytes.Equal(prev.resetVetoLink(issued), next.resetVetoLink(start)) {
+			t.Errorf("%s has lost the owner's veto link", name)
+		}
+	}
+
+	prev := &State{Time: issued, Browsers: Browsers{List: []Browser{
+		{Added: issued, Expires: issued + hour}, {Added: issued, Expires: issued + day}, {Added: start, Expires: issued + hour},
+	}}}
+	for i, want := range []Time{start, start + day - 2*hour, issued + hour} {
+		if got := prev.CorrectClock(correction).Browsers.List[i].Expires; got != want {
+			t.Errorf("browser %d expires at %d, want %d", i, got, want)
+		}
+	}
+}
+
 // The front-end shares the nodes' wrong time, so the real time later passes the dates of its tickets.
 func TestClockCorrectionsLetEachTicketWorkExactlyOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {

@@ -174,7 +174,8 @@ func appendState(b []byte, v *State) []byte {
 	if v.Risk.Settled != 0 ||
 		v.Risk.Blocked != 0 ||
 		v.Risk.SeenDisabled != 0 ||
-		v.Risk.Stolen != nil {
+		v.Risk.Stolen != nil ||
+		v.Risk.LostUntil != 0 {
 		b = appendRisk(m.Key(b, 60), &v.Risk)
 	}
 	if v.KeyVersions.Present != 0 ||
@@ -1545,6 +1546,12 @@ func appendInvitation(b []byte, v *Invitation) []byte {
 	if v.Additional {
 		b = fastcbor.AppendBool(m.Key(b, 6), &v.Additional)
 	}
+	if v.Approved != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 7), &v.Approved)
+	}
+	if v.Shifted != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 8), &v.Shifted)
+	}
 	return m.End(b)
 }
 
@@ -1563,6 +1570,10 @@ func readInvitation(r *fastcbor.Reader, v *Invitation) {
 			fastcbor.ReadText(r, &v.Credential)
 		case 6:
 			fastcbor.ReadBool(r, &v.Additional)
+		case 7:
+			fastcbor.ReadInt(r, &v.Approved)
+		case 8:
+			fastcbor.ReadInt(r, &v.Shifted)
 		default:
 			r.GiveUp()
 		}
@@ -1912,6 +1923,9 @@ func appendRisk(b []byte, v *Risk) []byte {
 	if len(v.Stolen) > 0 {
 		b = fastcbor.AppendSlice(m.Key(b, 4), &v.Stolen, func(b []byte, e *string) []byte { return fastcbor.AppendText(b, e) })
 	}
+	if v.LostUntil != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 5), &v.LostUntil)
+	}
 	return m.End(b)
 }
 
@@ -1926,6 +1940,8 @@ func readRisk(r *fastcbor.Reader, v *Risk) {
 			fastcbor.ReadInt(r, &v.SeenDisabled)
 		case 4:
 			fastcbor.ReadSlice(r, &v.Stolen, func(r *fastcbor.Reader, e *string) { fastcbor.ReadText(r, e) })
+		case 5:
+			fastcbor.ReadInt(r, &v.LostUntil)
 		default:
 			r.GiveUp()
 		}

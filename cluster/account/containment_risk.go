@@ -17,6 +17,9 @@ type Risk struct {
 	// Stolen lists the suspended browsers and app passwords that the last theft report has removed. The help desk
 	// names them in the reset that follows.
 	Stolen []string `cbor:"4,keyasint,omitempty"`
+	// LostUntil is the end of the gap of the last restore. A password change until then may have answered a warning that is
+	// lost, and have revoked an intruder's app password.
+	LostUntil Time `cbor:"5,keyasint,omitempty"`
 }
 
 const (
@@ -28,7 +31,7 @@ const (
 )
 
 func (r *Risk) validate(v *validation) {
-	v.check(min(r.Settled, r.Blocked, r.SeenDisabled) >= 0, "risk", "its times are out of bounds")
+	v.check(min(r.Settled, r.Blocked, r.SeenDisabled, r.LostUntil) >= 0, "risk", "its times are out of bounds")
 	v.check(len(r.Stolen) <= maxSuspensions, "stolen credentials", "too many")
 }
 
@@ -36,6 +39,7 @@ func (r *Risk) validate(v *validation) {
 // caught up.
 func (r *Risk) backdate(now Time) {
 	r.Settled, r.Blocked, r.SeenDisabled = min(r.Settled, now), min(r.Blocked, now), 0
+	r.LostUntil = min(r.LostUntil, now)
 }
 
 // AtRiskSince returns the time of the first warning, suspension or disabling that no password change has followed yet,
@@ -101,7 +105,13 @@ func (s *State) settlePasswordChange(policy Policy, changed Time, routine securi
 	}
 	latest, since := changed+directoryClockSkew, s.AtRiskSince()
 	s.clearWarnings(min(latest, s.Time))
-	if since == 0 || since > latest {
+
+	wasInGap := changed <= s.Risk.LostUntil
+	s.Risk.LostUntil = 0
+	if wasInGap && since > latest { // the later warning still waits for its own change
+		return eventPasswordChangeAtRisk
+	}
+	if !wasInGap && (since == 0 || since > latest) {
 		return routine
 	}
 

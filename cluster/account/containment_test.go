@@ -111,6 +111,10 @@ func (w stockedWorld) play(events string) {
 
 		"new app password": func() { w.want(Done, w.createAppPassword("mail", "another password")) },
 		"upgrade":          func() { w.policy.Level = LevelContainment },
+		"restore": func() {
+			doubts := w.policy.Level >= LevelLostWarnings
+			w.state = w.state.Enter(Epoch{Number: 2, Gap: w.now, DoubtsPasswordChanges: doubts})
+		},
 		"idle week":        func() { w.now += 7 * 24 * hour },
 		"clock correction": func() { w.setClocksBack(70 * hour) },
 	}
@@ -123,7 +127,18 @@ func (w stockedWorld) play(events string) {
 func TestEachEventEndsWhatItShouldAndNoMore(t *testing.T) {
 	const paused = "browser app-password"
 	for level, leftByEvents := range map[uint32]map[string]string{
+		LevelLostWarnings: { // a restore ends everything but app passwords
+			"idle week, restore":                     "app-password",
+			"idle week, restore, change an hour ago": "",
+			"idle week, restore, change":             "app-password",
+			"idle week, restore, portal change":      "", // as always
+
+			"idle week, change, restore, change an hour ago":                   "app-password", // a replica lags
+			"idle week, restore, change an hour ago, new app password, change": "app-password",
+		},
 		LevelContainment: {
+			"idle week, restore, change an hour ago": "app-password",
+
 			"suspension":    paused,
 			"disabling":     paused,
 			"change":        allAccess, // the front-end ends the session

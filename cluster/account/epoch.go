@@ -17,7 +17,12 @@ type Epoch struct {
 	// EndsRemovals is true if the restore cancels the pending removals of accounts that have a factor. It is false in
 	// an epoch that began before feature level 2.
 	EndsRemovals bool `cbor:"3,keyasint,omitempty"`
+	// DoubtsPasswordChanges is true if the epoch began at LevelLostWarnings or later: see Risk.LostUntil.
+	DoubtsPasswordChanges bool `cbor:"4,keyasint,omitempty"`
 }
+
+// LevelLostWarnings is the feature level from which a restore assumes that the gap had a warning for each account.
+const LevelLostWarnings = 9
 
 const (
 	// GapCounters is how far a restore advances each HOTP counter, to skip the codes that may have been used in the
@@ -57,6 +62,9 @@ func (s *State) Enter(epoch Epoch) *State {
 	next.Attempts.Charge = max(next.Attempts.Charge, Budget) // the next wrong code begins the delays
 	next.SignIns, next.Browsers, next.Invitation, next.Pass = nil, Browsers{}, Invitation{}, Pass{}
 	next.Access = Access{Next: s.Access.Next}
+	if epoch.DoubtsPasswordChanges && next.hasPausableAccess() {
+		next.Risk.LostUntil = epoch.Gap
+	}
 	// any may have been used. The account stays closed
 	if next.BackupCodes.Left = nil; s.hasFactor() && !next.hasFactor() {
 		next.Removable = epoch.Gap + DefaultRemovalDays*24*60*60*1000

@@ -18,6 +18,11 @@ type Invitation struct {
 	Credential string `cbor:"5,keyasint,omitempty"`
 	// Additional is true if officers approved the invitation without removing any credential: see InviteToAdd.
 	Additional bool `cbor:"6,keyasint,omitempty"`
+
+	// Approved is when officers signed for it, from LevelErrorDates on.
+	Approved Time `cbor:"7,keyasint,omitempty"`
+	// Shifted is by how much clock corrections have moved From back. The owner's veto link was derived before that.
+	Shifted Time `cbor:"8,keyasint,omitempty"`
 }
 
 // Bounds of invitations.
@@ -27,7 +32,17 @@ const (
 	maxInvitation          = 64 // bytes of a token
 )
 
+// newResetInvitation returns an invitation that officers approve now, and that works after the policy's wait.
+func newResetInvitation(policy Policy, hash [sha256.Size]byte, now, from Time) Invitation {
+	invitation := Invitation{Hash: hash, From: from, Expires: from + InvitationLife, Reset: true}
+	if policy.Level >= LevelErrorDates {
+		invitation.Approved = now
+	}
+	return invitation
+}
+
 func (i *Invitation) validate(v *validation) {
+	v.check(min(i.Approved, i.Shifted) >= 0 && max(i.Approved, i.Shifted) <= MaxTime, "invitation", "its dates are out of bounds")
 	v.check(i.From >= 0 && i.Expires >= i.From && i.Expires <= MaxTime+MaxRecovery, "invitation", "its times are out of bounds")
 	v.checkText("invitation", i.Credential, 0, MaxID)
 }
@@ -144,7 +159,7 @@ func (s *State) resetVetoLink(at Time) []byte {
 		return nil
 	}
 	sum := sha256.Sum256(message.New("strongroom/reset/v1", string(s.Salt), string(s.Invitation.Hash[:]),
-		message.Uint64(uint64(s.Invitation.From))))
+		message.Uint64(uint64(s.Invitation.From+s.Invitation.Shifted))))
 	return sum[:LinkSize]
 }
 

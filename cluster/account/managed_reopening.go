@@ -39,9 +39,8 @@ func (q *InviteToAdd) decide(policy Policy, prev *State, cmd *Command) Decision 
 	next := nextState(prev, cmd)
 	next.removeInvitedSeed(policy)
 	from := next.Time + policy.resetWait()
-	next.Invitation = Invitation{
-		Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true, Additional: true,
-	}
+	next.Invitation = newResetInvitation(policy, q.Invitation, next.Time, from)
+	next.Invitation.Additional = true
 	decision := saveState(next, cmd, verdict{outcome: Done})
 	decision.notifyDevicesAndPhones(cmd, next,
 		Notice{Kind: NoticeInvited, Ready: from, Link: next.resetVetoLink(next.Time)}, next.Invitation.Expires)

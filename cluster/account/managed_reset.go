@@ -60,7 +60,7 @@ func (q *Reset) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 	decision.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
 
-	next.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
+	next.Invitation = newResetInvitation(policy, q.Invitation, next.Time, from)
 	decision.notifyDevicesAndPhones(cmd, decision.stateToWarn(policy, prev),
 		Notice{Kind: NoticeReset, Ready: from, Link: next.resetVetoLink(next.Time)}, next.Invitation.Expires)
 	return decision

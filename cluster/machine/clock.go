@@ -28,11 +28,15 @@ type Clock struct {
 	// Pending is the next correction, for which only the nodes in Voters have signed so far.
 	Pending audit.ClockCorrection `cbor:"3,keyasint,omitzero"`
 	Voters  []string              `cbor:"4,keyasint,omitempty"`
+
+	// Reached has, by a correction's number, the time that the wrong clocks had reached, from account.LevelErrorDates on.
+	// Its From can be that of an earlier, larger error.
+	Reached map[uint32]account.Time `cbor:"5,keyasint,omitempty"`
 }
 
 var decodedClocks memo.Memo[Clock]
 
-// Clock returns the record of the cluster's clock corrections. Don't write to its slices.
+// Clock returns the record of the cluster's clock corrections. Don't write to its slices or its map.
 func (s State) Clock() (Clock, error) {
 	raw, err := s.Get(clockKey)
 	if err != nil || raw == nil {
@@ -53,7 +57,9 @@ func (c *Clock) latestWrongTime() account.Time {
 func (c *Clock) correctAccount(state *account.State) *account.State {
 	for i, correction := range c.Corrections {
 		number := c.Count - uint32(len(c.Corrections)-1-i)
-		state = state.CorrectClock(account.ClockCorrection{Number: number, To: account.Time(correction.To)})
+		state = state.CorrectClock(account.ClockCorrection{
+			Number: number, To: account.Time(correction.To), From: c.Reached[number],
+		})
 	}
 	return state
 }
@@ -146,7 +152,11 @@ func (q *CorrectClock) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, err
 	if err := backdateApprovals(tx, clock.Pending); err != nil {
 		return Applied{}, err
 	}
-	correction := clock.finishPending()
+	recordsReached, err := state.AtLeast(account.LevelErrorDates)
+	if err != nil {
+		return Applied{}, err
+	}
+	correction := clock.finishPending(recordsReached)
 	intent.Time = account.Time(correction.To) // so the next checkpoint is due
 	tx.Set([]byte(intentRecord), Encode(intent))
 	tx.Set([]byte(clockRecord), Encode(clock))
@@ -216,11 +226,18 @@ func (c *Clock) addVote(cmd *LogCommand, voters map[string]Member) {
 }
 
 // finishPending adds the pending correction to the list, and returns it.
-func (c *Clock) finishPending() audit.ClockCorrection {
+func (c *Clock) finishPending(recordsReached bool) audit.ClockCorrection {
 	correction := c.Pending
 	correction.From = max(correction.From, int64(c.latestWrongTime()))
 
 	all := append(slices.Clone(c.Corrections), correction)
-	*c = Clock{Count: c.Count + 1, Corrections: all[max(len(all)-maxKeptCorrections, 0):]}
+	next := Clock{Count: c.Count + 1, Corrections: all[max(len(all)-maxKeptCorrections, 0):]}
+	if recordsReached {
+		next.Reached = map[uint32]account.Time{next.Count: account.Time(c.Pending.From)}
+		maps.Copy(next.Reached, c.Reached)
+		delete(next.Reached, next.Count-maxKeptCorrections)
+	}
+
+	*c = next
 	return correction
 }

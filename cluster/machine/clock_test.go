@@ -2,6 +2,7 @@ package machine
 
 import (
 	"crypto/ed25519"
+	"fmt"
 	"maps"
 	"testing"
 
@@ -52,6 +53,20 @@ func TestClockCorrectionNeedsAMajority(t *testing.T) {
 	expect("replayed votes", 1, vote(all[0], lie), vote(all[1], testTime), vote(all[2], testTime))
 	if got := state.intent(t).Time; got != testTime {
 		t.Errorf("the time is set back to %d, want the honest node's %d", got, testTime)
+	}
+}
+
+func TestClockCorrectionsRecordHowFarEachErrorWent(t *testing.T) {
+	for level, want := range map[uint32]string{
+		LevelClockCorrections:   "map[]",
+		account.LevelErrorDates: fmt.Sprint(map[int]account.Time{1: testTime + 9*dayLength, 2: testTime + dayLength}),
+	} {
+		m := memory{levelRecord: Encode(Level{Number: level})}
+		m.setClocksBack(t, testTime+9*dayLength, testTime)
+		m.setClocksBack(t, testTime+dayLength, testTime)
+		if got := fmt.Sprint(must(State{m}.Clock()).Reached); got != want {
+			t.Errorf("at level %d: %s, want %s", level, got, want)
+		}
 	}
 }
 

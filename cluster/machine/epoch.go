@@ -183,6 +183,10 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return result, err
 	}
+	doubts, err := state.AtLeast(account.LevelLostWarnings)
+	if err != nil {
+		return result, err
+	}
 	approved, err := state.ApprovedImage()
 	if err != nil {
 		return result, err
@@ -230,7 +234,9 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 		for _, m := range missing { // otherwise, new nodes would wait for these entries
 			tx.Set([]byte(prunedPrefix+m.Tree), Encode(m.Count))
 		}
-		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: act.Number, Gap: act.Off, EndsRemovals: ends}))
+		tx.Set([]byte(epochRecord), Encode(account.Epoch{
+			Number: act.Number, Gap: act.Off, EndsRemovals: ends, DoubtsPasswordChanges: doubts,
+		}))
 		tx.Set([]byte(orderPrefix+act.orderName(0)), Encode(q.Order))
 		if act.StopsFormer {
 			tx.Set([]byte(formerRecord), Encode(former))

@@ -33,7 +33,8 @@ import (
 //	   failed attempt. Passkeys record whether they verified their user.
 //	   The state records outages, and each backup restores all accounts by itself. Keepers report on their whole copies,
 //	   and a hold ends proposals to prune. See also account.LevelWarnings, LevelContainment and LevelLogouts
-//	9  the level of release 1.11
+//	9  a clock correction moves the dates back that were written during the error. After a restore, a password change in
+//	   the lost period counts as the response to a break-in
 //
 // Only a test changes it, to have the program of an earlier release.
 var Known uint32 = 9
