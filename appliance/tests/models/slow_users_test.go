@@ -26,7 +26,7 @@ const (
 	// A round has one sign-in of each kind. The users last for a period of their codes, and for an hour's SMS.
 	roundInterval = 2 * time.Second
 	appUsers      = 54
-	phoneUsers    = 15
+	phoneUsers    = 18
 
 	// userPatience is when a user gives up.
 	userPatience = 30 * time.Second
