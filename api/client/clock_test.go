@@ -41,7 +41,8 @@ func TestClockOffsetIsCachedAndOutlastsAShortOutage(t *testing.T) {
 			return err == nil
 		}
 
-		if !isKnown() || !isKnown() || node.asked.Load() != 1 {
+		first, second := isKnown(), isKnown()
+		if !first || !second || node.asked.Load() != 1 {
 			t.Errorf("two calls have asked %d times", node.asked.Load())
 		}
 

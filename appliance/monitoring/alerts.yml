@@ -420,7 +420,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A connector lists addresses that no longer lead to a node. It stops working when the others fail.
-          runbook: Run the connector's `check`, which names the current addresses. See "Update the clients" in nodes.md.
+          runbook: Run the connector's `check`, which names the current addresses. See "Replace a node" in nodes.md.
       - alert: StrongroomApplicationClosed
         expr: strongroom_connector_application_closed > 0
         for: 1m

@@ -53,7 +53,7 @@ func (o *connection) sayWhatRemovalNeeds(state string) {
 	when, isNeeded := map[string]string{"open": "once the node is removed,", "done": "now"}[state]
 	if isNeeded {
 		o.Say("%s take its address out of each operator's client.toml, company.toml and the connectors' settings, PAM, your "+
-			`own front-ends, load balancers and Prometheus. See "Update the clients" in nodes.md`, when)
+			`own front-ends, load balancers and Prometheus. See "Replace a node" in nodes.md`, when)
 	}
 }
 

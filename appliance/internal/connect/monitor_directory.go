@@ -4,16 +4,12 @@ import (
 	"context"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strongroom.internal/appliance/internal/people/directory"
 )
-
-// directoryProbeInterval is how often a connector checks its groups and its access rules.
-const directoryProbeInterval = 30 * time.Second
 
 // serverWatch reports which servers of the directory work. Metrics name a server by its place in urls.
 type serverWatch struct {
