@@ -64,7 +64,7 @@ var lockoutExceptions = []lockoutException{
 		repair:  (*bystanderHistory).restartNode,
 	},
 	{
-		name:    "a denied group that had members is missing",
+		name:    "a denied group that had members is missing, and they aren't recorded",
 		reason:  "a deleted group looks like a hidden one, whose members must stay denied",
 		alert:   "StrongroomGroupMissing",
 		sample:  `strongroom_connector_missing_groups{connector="radius"} 1`,
@@ -139,14 +139,14 @@ func (h *bystanderHistory) signInDuringSMSOutage() bool {
 
 // deleteGroupWithMembers closes the VPN. The applications whose rules don't name the group stay open.
 func (h *bystanderHistory) deleteGroupWithMembers() bool {
+	h.radius.Stop()
+	rig.Shell(h.t, h.dir, "find . -name 'group-*.json' -delete") // as on a new server; only Samba has memberOf here
 	h.Directory.Delete(contractorsGroup)
+	h.startRADIUS()
+
 	h.checkAllDenials()
 	h.checkSignInsWithoutApp()
-	isLockedOut := h.signInAtVPN(h.findUser(steadyAccount)) != nil
-
-	h.radius.Stop() // otherwise, the metric would wait for a timer
-	h.startRADIUS()
-	return isLockedOut
+	return h.signInAtVPN(h.findUser(steadyAccount)) != nil
 }
 
 // replaceMissingGroup creates another group with the same member, and has operators put its id into the policy.

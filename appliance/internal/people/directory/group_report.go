@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 )
@@ -84,6 +85,9 @@ func (r *GroupReport) addExistingGroups(
 		}
 		d.judgedGroups.Delete(setting.Group)
 		trees.recordGroups([]string{setting.Group})
+		if restricts {
+			trees.recordMembers(setting.Group, time.Now())
+		}
 	}
 	if len(restricting) == 0 {
 		return nil

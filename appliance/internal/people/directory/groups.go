@@ -3,6 +3,7 @@ package directory
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -194,7 +195,11 @@ func (s *membershipSearch) visitGroups(terms []string, visit func(Group)) error 
 			filter = allOf(s.scope.filter, filter)
 		}
 		search := subtreeSearch{base: base, filter: filter, attributes: s.listAttributes()}
-		if err := search.visitEntries(s.conn, func(entry *ldap.Entry) { visit(s.noteEntry(entry)) }); err != nil {
+		err := search.visitEntries(s.conn, func(entry *ldap.Entry) { visit(s.noteEntry(entry)) })
+		if cut, _ := errors.AsType[cutShortError](err); cut.hasTooMany { // the server works for everybody else
+			return errTooManyGroups
+		}
+		if err != nil {
 			return fmt.Errorf("searching for groups under %s (group_base_dn): %w", base, err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 )
@@ -32,17 +33,27 @@ func (MissingGroupError) Unwrap() error { return ErrNoGroup }
 type groupFate struct {
 	renamed       Group // the same group, at another distinguished name
 	countsAsEmpty bool
+	record        *memberRecord // of its last members; may be nil
 }
 
 // findFate takes the NormalGroup of a missing group. A deleted group looks like a hidden one, so it counts as empty
-// only if it is named by id, and was last seen empty or is one of mayBeEmpty.
+// only if it is named by id, and was last seen empty or is one of mayBeEmpty. Otherwise, it may have a memberRecord.
 func (d *Directory) findFate(conn *ldap.Conn, name string, mayBeEmpty []string) (groupFate, error) {
 	last := d.memory.lastSighting(name)
 	switch {
-	case IsGroupID(name) && (last.IsEmpty || slices.Contains(mayBeEmpty, name)):
-		isElsewhere, err := d.isOutsideGroupBase(conn, name)
-		return groupFate{countsAsEmpty: !isElsewhere && err == nil}, err
-	case !IsGroupID(name) && IsGroupID(last.ID) && !d.config.traits().hidesGroupBase:
+	case IsGroupID(name):
+		fate := groupFate{
+			countsAsEmpty: last.IsEmpty || slices.Contains(mayBeEmpty, name),
+			record:        d.memory.recallMembersOfMissing(name, time.Now()),
+		}
+		if fate == (groupFate{}) {
+			return fate, nil
+		}
+		if isElsewhere, err := d.isOutsideGroupBase(conn, name); isElsewhere || err != nil {
+			return groupFate{}, err
+		}
+		return fate, nil
+	case IsGroupID(last.ID) && !d.config.traits().hidesGroupBase:
 		found, err := d.readGroups(conn, []string{last.ID})
 		return groupFate{renamed: found[last.ID]}, err
 	}

@@ -77,7 +77,7 @@ func TestDirectoryTakesADeletedGroupForEmptyOnlyIfItWas(t *testing.T) {
 		server.Delete(name)
 
 		restarted := openRecording(t, server, folder)
-		expectOwnStanding(t, restarted, "ben", id, c.want)
+		expectOwnStanding(t, restarted, "ann", id, c.want)
 		expectOwnStanding(t, restarted, "ben", dn, GroupMissing)
 		report := checkGroup(t, restarted, id, Restricts)
 		isNamed := strings.Contains(fmt.Sprint(report.Missing), name)
@@ -135,6 +135,98 @@ func TestOpenLDAPGroupThatOnlySeemsDeletedStillRestricts(t *testing.T) {
 
 	server.MoveGroup("Moved", "Moved", rig.People)
 	expectOwnStanding(t, d, "ben", moved, GroupMissing)
+}
+
+func TestOpenLDAPGroupThatIsHiddenUnderAnotherNameStillRestricts(t *testing.T) {
+	t.Parallel()
+	server := rig.StartOpenLDAP(t, "access to filter=(description=secret) by * none\noverlay memberof")
+	server.Add("ann", "ben", "cy")
+	server.AddGroup("Blocked")
+	server.AddGroup("Team", "ben")
+	server.AddGroup("Staff", "ann", "ben", "cy")
+	d, id := openRecording(t, server, t.TempDir()), server.ID("Blocked")
+	checkGroup(t, d, id, Restricts)
+
+	server.MoveGroup("Blocked", "Protected", rig.Groups)
+	server.Set("Blocked", "description", "secret")
+	server.AddMember("Blocked", "ann", "Team")
+	for name, want := range map[string]Standing{"ann": GroupMissing, "ben": GroupMissing, "cy": NotMember} {
+		expectOwnStanding(t, d, name, id, want)
+	}
+}
+
+// startWithMemberOf is rig.StartCompany for a directory whose users' entries list their groups.
+func startWithMemberOf(t *testing.T, people ...string) *rig.Directory {
+	if os.Getenv("STRONGROOM_SAMBA") != "" {
+		return rig.StartCompany(t, people...)
+	}
+	server := rig.StartOpenLDAP(t, "overlay memberof")
+	server.Add(people...)
+	return server
+}
+
+func TestDirectoryRestrictsOnlyTheRecordedMembersOfADeletedGroup(t *testing.T) {
+	t.Parallel()
+	server, folder := startWithMemberOf(t, "ann", "ben", "cy", "dee"), t.TempDir()
+	server.AddGroup("Team", "ben")
+	server.AddGroup("Blocked", "ann", "Team", "dee")
+	d, id := openRecording(t, server, folder), server.ID("Blocked")
+	checkGroup(t, d, id, Restricts)
+	server.RemoveMember("Blocked", "dee")
+	checkGroup(t, d, id, Restricts)
+
+	server.Delete("Blocked")
+	restarted := openRecording(t, server, folder)
+	for name, want := range map[string]Standing{"ann": GroupMissing, "ben": GroupMissing, "cy": NotMember, "dee": NotMember} {
+		expectOwnStanding(t, restarted, name, id, want)
+	}
+	if report := checkGroup(t, restarted, id, Restricts); len(report.Missing) != 1 {
+		t.Errorf("the check says %+v", report)
+	}
+	if restarted.memory.recallMembersOfMissing(id, time.Now().AddDate(1, 0, 0)) == nil {
+		t.Error("the record has expired, although it was current when the group disappeared")
+	}
+
+	// This connector was off for more than a day, in which anybody may have joined.
+	record := restarted.memory.loadMembers(id)
+	record.ListedAt, record.MissingSince = time.Now().Add(-maxMemberRecordAge-time.Minute), time.Time{}
+	restarted.memory.saveMembers(id, record)
+	expectOwnStanding(t, restarted, "cy", id, GroupMissing)
+}
+
+func TestOpenLDAPRecordsNoMembersWhoseEntriesLackTheGroup(t *testing.T) {
+	t.Parallel()
+	for name, settings := range map[string]string{
+		"no memberOf":       "access to attrs=memberOf by * none\noverlay memberof",
+		"one hides its own": "access to filter=(uid=ann) attrs=memberOf by * none\noverlay memberof",
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := rig.StartOpenLDAP(t, settings)
+			server.Add("ann", "ben", "cy")
+			server.AddGroup("Blocked", "ann", "ben")
+			d, id := openRecording(t, server, t.TempDir()), server.ID("Blocked")
+			checkGroup(t, d, id, Restricts)
+
+			server.Delete("Blocked")
+			expectOwnStanding(t, d, "cy", id, GroupMissing)
+		})
+	}
+}
+
+func TestOpenLDAPUserWithTooManyGroupsDoesNotCountAgainstTheServer(t *testing.T) {
+	t.Parallel()
+	server := rig.StartOpenLDAP(t, "sizelimit 3")
+	server.Add("ann", "ben")
+	for i := range 4 {
+		server.AddGroup(fmt.Sprint("Team", i), "ann")
+	}
+
+	d := openCompany(t, server, func(c *Config) { c.BindDN, c.BindPassword = server.DN("ben"), password }) // the usual bind_dn has no limit
+	if _, err := d.Find(t.Context(), "ann"); RefusalOf(err) != errTooManyGroups || d.tracker.snapshot()[0].failure != nil {
+		t.Errorf("ann gets %v, and the server is %+v", err, d.tracker.snapshot()[0])
+	}
+	_, err := d.Find(t.Context(), "ben")
+	rig.Check(t, err)
 }
 
 func TestDirectoryFollowsAGroupThatIsNamedByDN(t *testing.T) {

@@ -96,7 +96,7 @@ func (s subtreeSearch) visitEntries(conn *ldap.Conn, visit func(*ldap.Entry)) er
 			BaseDN: s.base, Scope: ldap.ScopeWholeSubtree, Filter: s.filter, Attributes: s.attributes, Controls: []ldap.Control{paging},
 		})
 		if ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultTimeLimitExceeded, ldap.LDAPResultAdminLimitExceeded) {
-			return fmt.Errorf("the server has cut its answer short (%w): raise its limits for bind_dn; in OpenLDAP, size.prtotal", stripServerText(err))
+			return cutShortError{stripServerText(err), ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded)}
 		} else if err != nil {
 			return stripServerText(err)
 		}
@@ -112,6 +112,16 @@ func (s subtreeSearch) visitEntries(conn *ldap.Conn, visit func(*ldap.Entry)) er
 		}
 		paging.SetCookie(next.Cookie)
 	}
+}
+
+// cutShortError says that a search has exceeded one of the server's limits.
+type cutShortError struct {
+	result     error
+	hasTooMany bool // it was the limit on the number of entries
+}
+
+func (e cutShortError) Error() string {
+	return fmt.Sprintf("the server has cut its answer short (%v): raise its limits for bind_dn; in OpenLDAP, size.prtotal", e.result)
 }
 
 // stripServerText removes the server's own text from an error, because it can quote a name.

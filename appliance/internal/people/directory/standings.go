@@ -83,7 +83,7 @@ func (s standingSearch) run(conn *ldap.Conn) error {
 	return nil
 }
 
-// findStandingInMissingGroup follows a renamed group, and takes a deleted one for empty where findFate allows that.
+// findStandingInMissingGroup follows a renamed group, and rules a user out of a deleted one where findFate allows that.
 func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting GroupSetting) (Standing, error) {
 	searchAs := func(name string) (Standing, error) {
 		s.settings, s.standings = []GroupSetting{{Group: name, Use: setting.Use}}, map[string]Standing{}
@@ -95,8 +95,14 @@ func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting Grou
 	if fate.renamed.ID != "" {
 		return searchAs(fate.renamed.ID)
 	}
-	if !fate.countsAsEmpty {
+	isRecorded := fate.record != nil && setting.Use == Restricts
+	if !fate.countsAsEmpty && !isRecorded {
 		return GroupMissing, err
+	}
+	if !slices.Contains(s.mayBeEmpty, setting.Group) {
+		if mayBeIn, err := s.mayBeInMissingGroup(conn, fate); mayBeIn || err != nil {
+			return GroupMissing, err
+		}
 	}
 
 	// The group may only be hidden, or be recreated with a new id. Members under its last name keep its restrictions.
@@ -109,6 +115,36 @@ func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting Grou
 		return NotMember, err
 	}
 	return GroupMissing, err
+}
+
+// mayBeInMissingGroup reports whether the person was in a group when it disappeared, or may have joined it while it is only
+// hidden.
+func (s standingSearch) mayBeInMissingGroup(conn *ldap.Conn, fate groupFate) (_ bool, err error) {
+	if fate.record != nil && !fate.countsAsEmpty && slices.Contains(fate.record.Members, s.person.ID) {
+		return true, nil
+	}
+	if fate.record != nil && len(fate.record.SID) > 0 {
+		if sids, err := readTokenGroups(conn, s.person.DN); err != nil || slices.Contains(sids, string(fate.record.SID)) {
+			return true, err
+		}
+	}
+
+	entry := s.person.entry
+	if entry == nil {
+		if entry, err = s.directory.searchByID(conn, s.person.ID); err != nil {
+			return true, err
+		}
+	}
+	search := s.directory.newMembershipSearch(conn)
+	search.followsMemberOf = true
+	memberships, err := search.findGroupsOf(entry)
+
+	for _, membership := range memberships {
+		if !membership.isRead && !search.config.isInOtherDomain(membership.DN) {
+			return true, err
+		}
+	}
+	return false, err
 }
 
 // searchAsNamed sets the standing for each setting. It is GroupMissing for any group that isn't found by its name.
