@@ -142,9 +142,14 @@ func (w Window) UseElement(selector, expression string) string {
 		expression, selector))
 }
 
+// Click waits for an element, and clicks it once.
+//
+// The click follows in a task of its own. Otherwise, a page that it leaves quickly, as by history.back, could take the
+// script's answer with it, and UseElement would try again on the next page.
 func (w Window) Click(selector string) {
 	w.T.Helper()
-	w.UseElement(selector, `e.click(), "clicked"`)
+	w.UseElement(selector, `window.isClickDue = true, setTimeout(() => (window.isClickDue = false, e.click())), "due"`)
+	w.AwaitScript(`window.isClickDue ? "" : "clicked"`)
 }
 
 // Unfold clicks a summary, unless its details are open already.

@@ -68,5 +68,7 @@ func (w Window) AwaitElement(selector string) {
 // DoubleClick leaves the second click the time to cut the first one's request short.
 func (w Window) DoubleClick(selector string) {
 	w.T.Helper()
-	w.UseElement(selector, `e.click(), setTimeout(() => e.click(), 20), "clicked"`)
+	w.UseElement(selector, `window.isClickDue = true,
+		setTimeout(() => (window.isClickDue = false, e.click(), setTimeout(() => e.click(), 20))), "due"`)
+	w.AwaitScript(`window.isClickDue ? "" : "clicked"`)
 }
