@@ -33,6 +33,8 @@ var (
 	passkeyScript string
 	//go:embed show-password.js
 	showPasswordScript string
+	//go:embed copy.js
+	copyScript string
 )
 
 // Style serves the base style sheet, followed by a site's own rules. The path changes with the content.
@@ -56,7 +58,8 @@ func staticHandler(media, cache string, body []byte) http.HandlerFunc {
 // The function "drawing" shows the API's QR code, and "seed" shows the seed of an otpauth URI. The template "passkey" needs
 // .Nonce, and goes into a form with the attribute data-passkey="{{json OPTIONS}}". That form then sends the field "passkey".
 // The template "show-password" needs .Nonce too, and goes below a form with password fields.
-// A site translates the parts by defining "code-title", "show-password-label", "passkey-noscript" and "passkey-advice".
+// So does "copy", which goes below elements with the attribute data-copy. A site translates or adapts the parts by defining
+// the blocks in parts.html.
 func Parts() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"key":     rand.Text,
@@ -66,6 +69,7 @@ func Parts() *template.Template {
 			text, err := wire.Marshal(value)
 			return string(text), err
 		},
+		"copyScript":         func() template.JS { return template.JS(copyScript) },
 		"passkeyScript":      func() template.JS { return template.JS(passkeyScript) },
 		"showPasswordScript": func() template.JS { return template.JS(showPasswordScript) },
 	}).Parse(parts))

@@ -25,7 +25,7 @@ func TestInteropAxeOnTheApp(t *testing.T) {
 					Nodes []struct{ HTML string }
 				}
 			}
-			b.await(`axe.run()`, &result)
+			b.await(rig.RunAxe, &result)
 			if b.t.Logf("%s, %s: %d rules pass, %d violations", screen, scheme, len(result.Passes), len(result.Violations)); len(result.Violations) > 0 {
 				b.t.Errorf("%+v", result.Violations)
 			}

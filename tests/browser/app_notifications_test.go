@@ -78,6 +78,30 @@ func walkAppNotifications(t *testing.T, p *appPortal) {
 	phone.see("main", "Open this app when you sign in")
 }
 
+// iOS can report the permission "default" to an app that a notification has opened.
+func TestAppKeepsItsSubscriptionWhileThePermissionIsUndecided(t *testing.T) {
+	r := power(t)
+	p, service := r.startAppPortal(t, r.Rack, ""), rig.StartPushService(t)
+	p.reconfigure(service.Table())
+	ann, link := p.invite("ann")
+	phone := p.newPhone(t, androidAgent)
+	phone.runOnEachPage(fakePushManager)
+	phone.enrolByInvitation(link)
+	phone.eval(fmt.Sprintf(`localStorage.pushHost = %q`, service.Host), nil)
+	phone.tap("#turn-on")
+	stored := awaitOtherSubscription(ann, "")
+	phone.until("the end of the card", `!document.querySelector("#bell")`)
+
+	for _, c := range []struct{ permission, want string }{{"default", stored}, {"denied", ""}} {
+		var isDone bool
+		phone.await(fmt.Sprintf(`(localStorage.permission = %q,
+			import("/key/notifications.js").then((module) => module.resendSubscription()).then(() => true))`, c.permission), &isDone)
+		if got := listDevices(ann)[0].Device.Push; got != c.want {
+			t.Errorf("with the permission %s, the subscription is %q; want %q", c.permission, got, c.want)
+		}
+	}
+}
+
 // awaitOtherSubscription returns the sealed subscription of the person's only device, as soon as it has changed.
 func awaitOtherSubscription(person rig.Person, former string) (sealed string) {
 	person.T().Helper()

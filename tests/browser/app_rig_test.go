@@ -184,7 +184,7 @@ func (b appBrowser) beginSignIn(name string) {
 // enterCode answers the portal's page that asks for a code.
 func (b appBrowser) enterCode(code string) {
 	b.t.Helper()
-	b.until("the field for the code", `document.querySelector("#sixth-digit")?.checkVisibility() ?? false`)
+	b.until("the field for the code", `document.querySelector("#code-hint")?.checkVisibility() ?? false`)
 	b.eval(`void(window.former = true)`, nil)
 	b.fill("#code", code)
 	if len(code) != 6 { // the sixth digit sends the form

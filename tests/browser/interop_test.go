@@ -37,7 +37,7 @@ func installAxe(t *testing.T, looks ...look) func(b tab, page string) {
 					Nodes []struct{ HTML string }
 				}
 			}
-			b.await(`axe.run({preload: location.protocol !== "file:"})`, &result) // a script can't fetch files
+			b.await(rig.RunAxe, &result)
 			if t.Logf("%s, %s: %d rules pass, %d violations", page, l.name, len(result.Passes), len(result.Violations)); len(result.Violations) > 0 {
 				t.Errorf("%+v", result.Violations)
 			}

@@ -13,7 +13,6 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 
 	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
@@ -119,7 +118,6 @@ func TestInteropOpenIDClientAndAxeOnThePrompt(t *testing.T) {
 	p.do("reloading", chromedp.Reload())
 	p.on("prompt", "Enter your code")
 	p.answer("#code", "000000")
-	p.press("#help", kb.Enter)
 	p.on("prompt-wrong", "Enter your code")
 	p.press("#trust", " ")
 	p.do("stopping scripts", emulation.SetScriptExecutionDisabled(true))

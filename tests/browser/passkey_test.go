@@ -142,7 +142,8 @@ func (p *keyPortal) lifeOfKeys(h keyHolder, k key) {
 	h.press("#keys-only", kb.Enter)
 	h.on("account", "My account")
 	h.submit("#keys-only-on")
-	h.on("sign-change", "Confirm that it’s you")
+	h.on("sign-change", "Use your passkey")
+	h.see(".purpose", "Confirm that it’s you")
 	h.sign()
 	h.see("#two-factor h2", "Passkeys only")
 	code := wire.Verification{Code: wire.NewSecret(rig.TOTP(t, seed, time.Now().Add(30*time.Second)))}
@@ -282,7 +283,7 @@ func (p *keyPortal) syncedKey(h keyHolder) {
 	h.change("Spare", "suspend")
 	h.see("#said", "Your session has ended")
 	h.password()
-	h.on("only-backup-codes", "Enter your code")
+	h.on("only-backup-codes", "Enter a backup code")
 	t.Log("renamed, removed and suspended a passkey")
 }
 
@@ -313,7 +314,6 @@ func (p *keyPortal) advice(h keyHolder) {
 	h.advised("#use-passkey", "stopped waiting")
 	h.eval(`void(AbortSignal.timeout = () => undefined)`, nil) // as if the page's timer were late
 	h.advised("#use-passkey", "stopped waiting")
-	h.press("#use-code", kb.Enter)
 	h.on("timeout", "Use your passkey")
 	h.touch(k, true)
 
@@ -322,7 +322,7 @@ func (p *keyPortal) advice(h keyHolder) {
 	h.see("form", "A passkey needs JavaScript")
 	h.submit("#use-passkey")
 	h.see("#said", "Turn on JavaScript")
-	h.press("#use-code", kb.Enter)
+	h.press("#choose-backup", kb.Enter)
 	h.answer("#backup", codes[0])
 	h.do("turning scripts on", emulation.SetScriptExecutionDisabled(false))
 	h.see("h1", "My account")
@@ -345,7 +345,7 @@ func (p *keyPortal) advice(h keyHolder) {
 	h.submit("#sign-out")
 	h.password()
 	h.see("main", "Passkeys are not set up for this address")
-	h.on("astray", "Enter your code")
+	h.on("astray", "Enter a backup code")
 	p.portal.Await("add its origin to passkey_origins")
 	t.Log("the origin is not in the policy: the page and the log say so")
 	p.Policy(func(policy *wire.Policy) { policy.PasskeyOrigins = []string{p.url} })

@@ -69,7 +69,7 @@ func (e *employee) paste(selector, text string) {
 func (e *employee) answer(selector, text string) {
 	e.tab.t.Helper()
 	var sendsItself bool
-	e.eval(fmt.Sprintf(`window.former = true; %q === "#code" && !!document.querySelector("#sixth-digit")?.checkVisibility()`, selector), &sendsItself)
+	e.eval(fmt.Sprintf(`window.former = true; %q === "#code" && !!document.querySelector("#code-hint")?.checkVisibility()`, selector), &sendsItself)
 	if e.paste(selector, text); sendsItself && len(strings.ReplaceAll(text, " ", "")) == 6 {
 		e.until("the page after the sixth digit", `document.readyState === "complete" && !window.former`)
 		return
@@ -102,7 +102,7 @@ func (e *employee) password() {
 
 func (e *employee) backupCode(code string) {
 	e.tab.t.Helper()
-	e.press("#help", kb.Enter)
+	e.press("#choose-backup", kb.Enter)
 	e.answer("#backup", code)
 }
 
@@ -190,7 +190,7 @@ func inTurn(t *testing.T, portals []rig.Portal) string {
 
 func (e *employee) on(page, heading string) {
 	e.tab.t.Helper()
-	e.see("h1", heading)
+	e.see("h1:not([hidden] *)", heading)
 	e.see("header", rig.Company)
 	e.see("footer", rig.HelpDesk)
 	e.visit(e.tab, page)
@@ -268,8 +268,9 @@ func (e *employee) lookAfterAccount(seed string, codes []string) {
 	e.press("#add", kb.Enter)
 	e.press("#add-app-password", kb.Enter)
 	e.answer("#purpose", "Wi-Fi")
-	e.press("#help", kb.Enter)
-	e.on("step-up", "Confirm that it’s you")
+	e.press("#choose-backup", kb.Enter)
+	e.on("step-up", "Enter a backup code")
+	e.see(".purpose", "Confirm that it’s you")
 	e.answer("#backup", codes[0])
 	e.on("app-password", "Your app password")
 	if a := e.Verify(0, wire.Verification{AppPassword: wire.NewSecret(e.text("#app-password"))}); a.Outcome != wire.Accepted {

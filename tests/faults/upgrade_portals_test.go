@@ -3,7 +3,9 @@
 package faults
 
 import (
+	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -11,11 +13,13 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
 )
 
@@ -28,6 +32,8 @@ func TestInteropBrowserAlternatesWithTheLastRelease(t *testing.T) {
 
 	journeys := map[string]func(*testing.T){
 		"sign-in and step-up":         portals.signInAndAddApp,
+		"SMS that is sent again":      portals.signInWithSecondSMS,
+		"wrong codes":                 portals.signInAfterWrongCodes,
 		"single sign-on":              portals.signInToApplication,
 		"cancelled single sign-on":    portals.cancelSingleSignOn,
 		"enrolment":                   portals.enrol,
@@ -86,12 +92,15 @@ type mixedPortals struct {
 	connectors
 	balancer      *balancer
 	url, callback string
+	phones        int // how many numbers the journeys have used
 }
 
 func startMixedPortals(t *testing.T, earlier string) *mixedPortals {
 	t.Helper()
 	m := &mixedPortals{balancer: &balancer{}}
 	m.tenant, m.directory = rig.Power(t).Tenant(t), rig.StartCompany(t)
+
+	m.tenant.Policy(func(p *wire.Policy) { p.SendCooldownSeconds = 1 })
 
 	front := httptest.NewServer(m.balancer)
 	t.Cleanup(front.Close)
@@ -130,6 +139,76 @@ func (m *mixedPortals) signInAndAddApp(t *testing.T) {
 	b.submitForm("/step/code", url.Values{"code": {code(1)}})
 	b.setUpApp()
 	b.expectText(`id="sign-out"`)
+}
+
+// signInWithSecondSMS has a code sent twice, and signs in with the second.
+func (m *mixedPortals) signInWithSecondSMS(t *testing.T) {
+	p, code := m.addPerson()
+	number := fmt.Sprintf("+414455501%02d", m.phones)
+	m.phones++
+	var received []string
+	receiveCode := func() string {
+		message := m.tenant.Messages.Await(func(x wire.Message) bool {
+			isCode := x.Type == wire.NoticeCodeSend && x.Data.To.Reveal() == number
+			return isCode && !slices.Contains(received, rig.CodeIn(t, x))
+		})
+		received = append(received, rig.CodeIn(t, message))
+		return rig.CodeIn(t, message)
+	}
+
+	b := openSite(t, m.url)
+	b.submitForm("/", newPasswordForm(p.Account))
+	b.submitForm("/step/code", url.Values{"code": {code(0)}})
+	b.submitFormOf(`value="add-phone"`, "/change", url.Values{"number": {number}, "channel": {"text"}})
+	b.submitFormOf(`value="confirm"`, "/change", url.Values{"do": {"confirm"}, "code": {receiveCode()}})
+	b.submitForm("/sign-out", url.Values{})
+
+	b.submitForm("/", newPasswordForm(p.Account))
+	var last string
+	for range 2 {
+		rig.Eventually(t, func(context.Context) error { // until the pause between two codes is over
+			b.submitRefusableForm("/step/send", url.Values{"channel": {"text"}})
+			if !strings.Contains(b.page, "on its way") {
+				return errors.New(b.page)
+			}
+			return nil
+		})
+		last = receiveCode()
+	}
+	b.submitForm("/step/code", url.Values{"code": {last}})
+	b.expectText(`id="sign-out"`)
+}
+
+// signInAfterWrongCodes expects each portal to show the errors that the other has found.
+func (m *mixedPortals) signInAfterWrongCodes(t *testing.T) {
+	p, code := m.addPerson()
+	b := openSite(t, m.url)
+	b.submitRefusableForm("/", url.Values{"user": {p.Account}, "password": {"wrong"}})
+	b.expectText("go together")
+	b.submitForm("/", newPasswordForm(p.Account))
+
+	b.submitRefusableForm("/step/code", url.Values{"code": {"000000"}})
+	b.expectText("That code is not right")
+	b.submitRefusableForm("/step/code", url.Values{"backup": {"abc"}})
+	b.expectText(`id="said"`)
+	b.submitForm("/step/code", url.Values{"code": {code(0)}})
+	b.expectText(`id="sign-out"`)
+}
+
+// submitFormOf is submitForm for the form that contains some markup.
+func (b *browser) submitFormOf(markup, path string, fields url.Values) {
+	b.t.Helper()
+	b.expectText(markup)
+	b.page = b.page[strings.LastIndex(b.page[:strings.Index(b.page, markup)], "<form"):]
+	b.submitForm(path, fields)
+}
+
+// submitRefusableForm is submitForm for an answer with any status.
+func (b *browser) submitRefusableForm(path string, fields url.Values) {
+	b.t.Helper()
+	b.takesRefusals = true
+	b.submitForm(path, fields)
+	b.takesRefusals = false
 }
 
 func (m *mixedPortals) signInToApplication(t *testing.T) {

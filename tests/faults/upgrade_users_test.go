@@ -210,6 +210,8 @@ type browser struct {
 	site   string
 	client *http.Client
 	page   string // the last one
+
+	takesRefusals bool // a status other than 200 does not end the test
 }
 
 // openSite shows the first page in a new browser.
@@ -242,7 +244,7 @@ func (b *browser) readPage(response *http.Response, err error) {
 	defer response.Body.Close()
 	page, err := io.ReadAll(response.Body)
 	rig.Check(b.t, err)
-	if b.page = string(page); response.StatusCode != http.StatusOK {
+	if b.page = string(page); response.StatusCode != http.StatusOK && !b.takesRefusals {
 		b.t.Fatalf("%s answers %s: %s", response.Request.URL.Path, response.Status, page)
 	}
 

@@ -12,6 +12,7 @@ type CompanySettings struct {
 	Company string `toml:"company"`
 	// The `help` of each connector that has room for it.
 	Help string `toml:"help"`
+	brandSettings
 	languageSettings
 	// The `ldap` of each connector that has one. `bind_password_file` is `ldap.secret` unless you name another.
 	LDAP config.Table `toml:"ldap"`

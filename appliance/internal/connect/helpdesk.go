@@ -58,6 +58,7 @@ type helpdeskSettings struct {
 	StripDomains []string `toml:"strip_domains" example:"[\"ACME\", \"acme.example\"]"`
 	// The file with the keys that sign receipts, from `strongroom audit policy`. Default: those that most nodes report.
 	LogPolicyFile string `toml:"log_policy_file" path:""`
+	brandSettings
 	languageSettings
 	gatewayListSettings
 	// The directory, as for the portal. Without it, the help desk finds only the names of accounts.
@@ -133,6 +134,8 @@ func (s helpdeskSettings) newDeskConfig(report config.Report) helpdesk.Config {
 			"or the public portal could pass a proposal off as a sign-in")
 	}
 	c.Portal.Texts = s.loadTexts(report) // for the mail with a link; the pages stay English
+	c.Brand = s.readBrand(report)
+	report.Add(c.Brand.Problems()...)
 	c.Portal.Gateways = s.readGateways(report)
 	if s.VerifierCredentials == "" {
 		report.Addf("verifier_credentials: is needed, a folder with the key of a verifier")

@@ -9,7 +9,6 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
-	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/connect/sms"
 	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/portal/backchannel"
@@ -38,8 +37,7 @@ type portalSettings struct {
 	languageSettings
 	gatewayListSettings
 	waiverSettings
-	// The logo, which is shown on white. Limits: SVG, PNG, JPEG or WebP of up to 256 KiB.
-	LogoFile string `toml:"logo_file" path:""`
+	brandSettings
 	// The support contact. It follows "Need help? Ask". Limits: up to 200 bytes. Required.
 	Help string `toml:"help"`
 	// The file with the secret that seals cookies and forms, the same for all portals. Limits: one line of 32 to 253 random bytes,
@@ -155,12 +153,7 @@ func (s portalSettings) newPortalConfig(report config.Report) portal.Config {
 	c.Secret = moveToWireSecret(secretFile{
 		key: "secret_file", path: s.SecretFile, what: "the secret of the portals", least: 32, most: maxSharedSecret,
 	}.read(report))
-	if s.LogoFile != "" {
-		var err error
-		if c.Logo, err = textfile.ReadBytes(s.LogoFile, textfile.Small); err != nil {
-			report.Addf("logo_file: %w", err)
-		}
-	}
+	c.Brand = s.readBrand(report)
 	c.Directory, c.Mail = s.LDAP.newDirectory(report), s.SMTP.newServer(report)
 	c.Gateways, c.WaiverGroup = s.readGateways(report), s.readWaiverGroup(report, s.LDAP)
 	if s.EnrolWithPassword && s.LDAP == nil {

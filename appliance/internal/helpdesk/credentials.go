@@ -74,24 +74,24 @@ func listDetails(k wire.Credential) (details []string) {
 	switch {
 	case k.Device != nil:
 		add(k.Device.Platform == wire.PlatformWeb, "the app")
-		add(k.Device.Platform == wire.PlatformWeb && !k.Device.HasPush, "doesn't ring")
+		add(k.Device.Platform == wire.PlatformWeb && !k.Device.HasPush, "no notifications: they open the app to see requests")
 	case k.Passkey != nil:
 		add(k.Passkey.Synced, "synced between devices")
 		add(!k.Passkey.Synced, "on one device or key")
 		add(!k.Passkey.Usable, "refused by the policy")
-		add(!k.Passkey.WaitsUntil.IsZero(), "counts as a code until "+formatTime(k.Passkey.WaitsUntil))
+		add(!k.Passkey.WaitsUntil.IsZero(), "new: applications that require a passkey refuse it until "+formatTime(k.Passkey.WaitsUntil))
 	case k.AppPassword != nil:
 		add(true, "for "+cmp.Or(k.AppPassword.Service, "all services"))
 	case k.CodesLeft != nil:
 		add(true, fmt.Sprintf("%d left", *k.CodesLeft))
 	}
 	if from := k.Inherited; from != nil && !from.WaitsUntil.IsZero() {
-		add(true, "new: until "+formatTime(from.WaitsUntil)+", access rules also judge the factor that added it")
+		add(true, "new: some applications may refuse it until "+formatTime(from.WaitsUntil))
 	}
 	if k.SuspendedBy != nil {
 		add(true, "suspended by "+nameRequester(k.SuspendedBy))
 	}
-	add(k.Unused, "no first code yet")
+	add(k.Unused, "setup not finished")
 	add(!k.ExpiresAt.IsZero(), "ends "+formatTime(k.ExpiresAt))
 	return details
 }

@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/people/letters"
@@ -23,7 +24,8 @@ import (
 type Config struct {
 	URL    string         // at which staff reach it
 	Portal letters.Sender // the public portal, for links and mails
-	Secret wire.Secret    // the same for all desks, and unknown to the portal
+	Brand  brand.Brand
+	Secret wire.Secret // the same for all desks, and unknown to the portal
 
 	Directory    *directory.Directory // nil: StaffAccounts sign in, without a password
 	StripDomains []string
@@ -67,6 +69,7 @@ func New(c Config, tenant string) *Desk {
 
 	d.mux.Handle("GET "+stylePath, style)
 	d.mux.Handle("GET /icon.svg", web.Icon())
+	d.Brand.AddRoutes(d.mux)
 	d.mux.HandleFunc("POST /sign-in", d.requireForm(d.handleNameForm))
 	d.mux.HandleFunc("POST /sign-in/passkey", d.requireForm(d.handlePasskeyForm))
 	d.mux.HandleFunc("POST /sign-out", d.requireForm(d.signOut))
@@ -137,7 +140,7 @@ func (d *Desk) requireForm(next handler) http.HandlerFunc {
 		d.serveVisit(visit{w: w, r: r}, func(v visit) error {
 			switch err := d.guard.ReadForm(w, r); {
 			case errors.Is(err, guard.ErrFormTooLarge):
-				return refusal{http.StatusRequestEntityTooLarge, "A form can have 128 KiB. Go back, and shorten what you entered."}
+				return refusal{http.StatusRequestEntityTooLarge, "That is too long. Go back, and shorten what you entered."}
 			case err != nil:
 				return refusal{http.StatusForbidden, "Allow cookies for this site. Then go back, load the page again, and send the form once more."}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/naming"
+	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/cluster/audit"
 )
 
@@ -121,6 +122,7 @@ func (s subject) describeRows(list []wire.PastSignIn) (rows []historyRow) {
 			Entry: &audit.Entry{Operation: x.Operation}, Result: audit.SignInResult(x.Result), Attempts: x.Count,
 			Reason: x.Reason, Rule: x.Rule, Factor: x.Factor, IsSingleSignOn: x.SingleSignOn,
 		}
+		x.Application = naming.TranslateService(x.Application, texts.English())
 		row := historyRow{
 			PastSignIn: x, Where: cmp.Or(x.Application, x.Client, "several or unknown applications"),
 			Proof: inReport.DescribeProof(), Outcome: inReport.DescribeResult(),

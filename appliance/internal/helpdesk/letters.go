@@ -40,7 +40,7 @@ func (d *Desk) composeHandoverMail(ctx context.Context, x *issued) (m mail.Messa
 		if x.act == actInvite {
 			expires = x.ExpiresAt
 		}
-		to := letters.Addressee{Login: x.owner.Login(), Language: x.owner.Person.Language}
+		to := letters.Addressee{Login: x.owner.Login(), Name: x.owner.Person.DisplayName, Language: x.owner.Person.Language}
 		gate := access.Gate{Cluster: d.Keys.Verifier, Directory: d.Directory}
 		to.Outlook = gate.ReadOutlook(ctx, d.Portal.Gateways, x.account)
 		m = d.Portal.InvitationMail(d.deriveLink(x.handover), to, expires)
@@ -52,7 +52,9 @@ func (d *Desk) composeHandoverMail(ctx context.Context, x *issued) (m mail.Messa
 func (d *Desk) composePassMail(x *issued) mail.Message {
 	return mail.Message{
 		Subject: d.Portal.Company + ": your temporary pass",
-		Body: fmt.Sprintf(`This is about your account %q at %s.
+		Body: fmt.Sprintf(`Hello,
+
+%s is writing to you about your account %q.
 
 Sign in with your password, and type one of these codes in the place of your phone's. Each works once, from %s until %s.
 If the VPN has one field for both, type your password, a comma, and the code.
@@ -62,6 +64,6 @@ If the VPN has one field for both, type your password, a comma, and the code.
 They are for you alone: don't pass them on.
 
 Need help? Ask %s.
-`, x.owner.Login(), d.Portal.Company, formatTime(x.ReadyAt), formatTime(x.ExpiresAt), strings.Join(d.derivePass(x.handover), "\n"), d.Portal.Help),
+`, d.Portal.Company, x.owner.Login(), formatTime(x.ReadyAt), formatTime(x.ExpiresAt), strings.Join(d.derivePass(x.handover), "\n"), d.Portal.Help),
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/brand"
 )
 
 var (
@@ -23,6 +24,8 @@ var (
 	templates embed.FS
 	//go:embed static/helpdesk.css
 	ownStyle []byte
+	//go:embed static/helpdesk.js
+	script string
 
 	stylePath, style = web.Style(ownStyle)
 )
@@ -39,7 +42,19 @@ var pages = sync.OnceValue(func() map[string]*template.Template {
 	return all
 })
 
+// formatTime writes a time in the server's zone. On a page, static/helpdesk.js converts it to the reader's.
 func formatTime(at time.Time) string { return at.Local().Format("2 Jan 2006, 15:04 MST") }
+
+// listZoneOffsets returns the offsets of the server's time zone in winter and summer, in minutes, by abbreviation.
+func listZoneOffsets() map[string]int {
+	offsets := map[string]int{}
+	for _, months := range []int{-6, -3, 0, 3} {
+		at := time.Now().AddDate(0, months, 0)
+		_, seconds := at.Zone()
+		offsets[at.Format("MST")] = seconds / 60
+	}
+	return offsets
+}
 
 // view is what a template gets.
 type view struct {
@@ -51,12 +66,16 @@ type view struct {
 	Company, CSRF, Nonce, Style string
 	PortalURL                   string
 	Staff                       *session
+	Brand                       brand.Brand
+	ZoneOffsets                 map[string]int
+	Script                      template.JS
 }
 
 // renderPage returns nil, so that a handler can end with it.
 func (d *Desk) renderPage(v visit, shown view) error {
 	shown.Company, shown.Style, shown.Staff = d.Portal.Company, stylePath, v.staff
-	shown.PortalURL = d.Portal.URL
+	shown.PortalURL, shown.Brand = d.Portal.URL, d.Brand
+	shown.ZoneOffsets, shown.Script = listZoneOffsets(), template.JS(script)
 	shown.CSRF, shown.Nonce = d.guard.FormToken(v.w, v.r), rand.Text()
 	page := web.Page{Template: pages()[shown.Page], Data: shown, Nonce: shown.Nonce, Policy: "frame-ancestors 'none'; form-action 'self'"}
 	if err := page.Write(v.w, cmp.Or(shown.Problem.Status, http.StatusOK)); err != nil {

@@ -85,7 +85,7 @@ func cleanNextPath(text string) string {
 func (d *Desk) admitByName(v visit, name string) (staffMember, error) {
 	password := v.r.PostForm.Get("password")
 	if name == "" || len(name) > maxName || len(password) > maxPassword {
-		return staffMember{}, badRequest("Type your name, of up to 256 bytes. A password can have 1,024.")
+		return staffMember{}, badRequest("Your username is missing, or it or the password is too long. Type both again.")
 	}
 	limited := guard.NameForLimits(name, d.StripDomains)
 	refund, ok := d.guard.ChargePassword(v.w, v.r, limited)

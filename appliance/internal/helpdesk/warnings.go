@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -101,6 +102,9 @@ func (h history) adviseOnWarning(firstStep string) string {
 func nameRequester(by *wire.Requester) string {
 	if by.Staff != "" {
 		return by.Staff + " at the help desk"
+	}
+	if name, isFrontend := strings.CutPrefix(by.Client, "frontend/"); isFrontend {
+		return "self-service (" + name + ")"
 	}
 	return by.Client
 }

@@ -116,6 +116,17 @@ func (c accountChange) refusalReason() string {
 	return ""
 }
 
+// findFieldOfRefusal returns the id of the input that has caused a refusalReason; empty if none has.
+func (c accountChange) findFieldOfRefusal(reason string) string {
+	switch {
+	case reason != "account.refused.name":
+		return ""
+	case c.form.Get("do") == "rename":
+		return "name-" + c.form.Get("id")
+	}
+	return "purpose"
+}
+
 func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, c accountChange) {
 	if c.form.Get("do") == doNewPassword {
 		http.Redirect(w, r, newPasswordPath, http.StatusSeeOther)
@@ -127,7 +138,7 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 	}
 	if reason := cmp.Or(c.refusalReason(), p.findObstacleToPhone(r, c)); reason != "" {
 		p.phoneNumbers.keepRefusedNumber(w, c)
-		p.redirectHome(w, r, errorFlash(reason))
+		p.redirectHome(w, r, errorFlash(reason).at(c.findFieldOfRefusal(reason)))
 		return
 	}
 	if question := c.findQuestion(); question != "" {
@@ -164,6 +175,8 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		p.redirectHome(w, r, infoFlash(codeSentText).followedBy("code.type-under-phones"))
 	case answer.Outcome == wire.Ended:
 		p.redirectHome(w, r, errorFlash("phone.late"))
+	case answer.Outcome != wire.Done && do == "confirm":
+		p.redirectHome(w, r, explainRefusal(answer).at("code-"+c.form.Get("id")))
 	case answer.Outcome != wire.Done:
 		p.redirectHome(w, r, explainRefusal(answer))
 	case do == "add-app":

@@ -36,10 +36,8 @@ func (p *myAccount) showHistory(w http.ResponseWriter, r *http.Request, s sessio
 	l := p.languageOf(r)
 	credentials := naming.ListCredentials(a, s.Name, l)
 	for _, signIn := range history.SignIns {
-		signIn.Application = cmp.Or(signIn.Application, signIn.Client)
-		if texts.IsTranslation("account.title", signIn.Application) { // it was logged in the language of that sign-in
-			signIn.Application = l.Text("account.title")
-		}
+		signIn.Application = naming.TranslateService(cmp.Or(signIn.Application, signIn.Client), l)
+		signIn.Browser = naming.TranslateBrowser(signIn.Browser, l)
 		page.Rows = append(page.Rows, historyRow{
 			PastSignIn: signIn, IsRefused: signIn.Result == string(audit.SignInRefused),
 			CredentialName: nameCredentialOfSignIn(signIn, credentials, l),

@@ -28,6 +28,7 @@ func (p *myAccount) listSessions(w http.ResponseWriter, r *http.Request, own ses
 	sso, _ := p.logout.ssoSessions.readSSOSession(w, r)
 	for _, s := range a.DistinctSessions() {
 		factor := naming.FindCredential(naming.ListCredentials(a, own.Name, p.languageOf(r)), s.Credential).Label()
+		s.Browser = naming.TranslateBrowser(s.Browser, p.languageOf(r))
 		rows = append(rows, sessionRow{Session: s, Factor: factor, Title: sessionTitles[s.Kind], IsHere: s.ID == own.ID || s.ID == sso.ID})
 	}
 	return rows

@@ -290,10 +290,10 @@ func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e
 	}
 	var answer *wire.Answer
 	var key keyRef
-	begin := describeSignIn(r, p.languageOf(r))
+	begin := describeSignIn(r)
 	begin.Purpose, begin.Device.Kind = wire.PurposeChange, push.CodelessKind
 	if a.Sessions != nil { // older nodes may not know the field
-		begin.Service = nameOwnService(p.languageOf(r))
+		begin.Service = nameOwnService()
 	}
 	wish := firstProofWish
 	wish.password = e.Person.Password

@@ -78,10 +78,15 @@ func (p *enrolmentFlow) showIssuedCodes(w http.ResponseWriter, r *http.Request) 
 	}
 
 	heading := p.languageOf(r).Text("backup-codes.file", "name", issued.Login)
+	hasGateways := len(p.rules.gateways) > 0
+	if hasGateways {
+		heading += " " + p.languageOf(r).Text("app.backup.comma")
+	}
 	v.Data = struct {
 		issuedCodes
-		File string
-	}{issued, heading + "\n\n" + strings.Join(strings.Fields(issued.Codes), "\n")}
+		HasGateways bool
+		File        string
+	}{issued, hasGateways, heading + "\n\n" + strings.Join(strings.Fields(issued.Codes), "\n")}
 	p.renderPage(w, r, v)
 }
 

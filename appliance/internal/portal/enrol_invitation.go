@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"context"
 	"crypto/subtle"
 	"encoding/json"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/letters"
+	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
 // The factors with which an invitation can begin, as the field "with" names them.
@@ -31,6 +33,7 @@ func (p *enrolmentFlow) addInvitationRoutes() {
 		return view{Page: "invitation", Title: "invitation.title", Data: p.fetchInvitationOffer(r)}
 	})
 	p.handleForm("/invitation/state", p.tellInvitationState)
+	deviceapp.Handle(p.deviceSetup.app, "check-invitation", p.tellAppInvitationState)
 	p.mux.HandleFunc("GET /invitation/over", func(w http.ResponseWriter, r *http.Request) {
 		p.showMessage(w, r, http.StatusOK, usedInvitationPage)
 	})
@@ -72,24 +75,46 @@ type invitationState struct {
 	Outlook []string `json:"outlook,omitempty"` // only for a link that works
 }
 
-// tellInvitationState answers the script of an invitation's page. It changes nothing, and all wrong links get one answer.
+// tellInvitationState answers the script of an invitation's page.
 func (p *enrolmentFlow) tellInvitationState(w http.ResponseWriter, r *http.Request) {
 	var state invitationState
-	if refund, ok := p.guard.ChargeLink(r, "invitation"); ok {
-		if state = p.readInvitationState(r); !state.IsOver {
-			refund()
-		}
+	if l, isLink := letters.ParseLink(r.PostForm.Get("link")); isLink {
+		state = p.checkInvitation(r, l)
 	}
 	writeJSON(w, http.StatusOK, state)
 }
 
-// readInvitationState returns the state of the invitation in the form.
-// It is zero if the cluster doesn't answer, or can't tell.
-func (p *enrolmentFlow) readInvitationState(r *http.Request) (state invitationState) {
-	l, isLink := letters.ParseLink(r.PostForm.Get("link"))
-	if !isLink {
-		return state
+// appInvitation is the invitation that the app was opened with.
+type appInvitation struct {
+	Account string      `json:"account"`
+	Token   wire.Secret `json:"token"`
+}
+
+// tellAppInvitationState answers the app, which asks before it creates a key and the passkey of its lock.
+func (p *enrolmentFlow) tellAppInvitationState(ctx context.Context, call deviceapp.Call, q *appInvitation) (any, error) {
+	if !wire.IsAccountName(q.Account) {
+		return invitationState{IsOver: true}, nil
 	}
+	return p.checkInvitation(call.Request.WithContext(ctx), letters.Link{Account: q.Account, Token: q.Token}), nil
+}
+
+// checkInvitation is readInvitationState within the limit on wrong links. It changes nothing, and all wrong links get
+// one answer.
+func (p *enrolmentFlow) checkInvitation(r *http.Request, l letters.Link) invitationState {
+	refund, ok := p.guard.ChargeLink(r, "invitation")
+	if !ok {
+		return invitationState{}
+	}
+
+	state := p.readInvitationState(r, l)
+	if !state.IsOver {
+		refund()
+	}
+	return state
+}
+
+// readInvitationState returns the state of an invitation. It is zero if the cluster doesn't answer, or can't tell.
+func (p *enrolmentFlow) readInvitationState(r *http.Request, l letters.Link) (state invitationState) {
 	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers {
 		return state
 	}

@@ -106,7 +106,7 @@ func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
 	}
 	response, said := readPasskeyResponse(r)
 	if c.Name = strings.TrimSpace(r.PostForm.Get("name")); len(c.Name) > 128 {
-		c.Name, said = "", errorFlash("passkey.name-too-long")
+		c.Name, said = "", errorFlash("passkey.name-too-long").at("name")
 	}
 	l, invited := letters.ParseLink(c.Link)
 	switch {

@@ -57,7 +57,7 @@ func (p *phoneNumbers) findPhoneProblem(asTyped string) string {
 func (p *phoneNumbers) explainPhoneRefusal(err error) flash {
 	said, _ := p.logAndExplainError("adding a phone", err)
 	if problemName(err) == "invalid" {
-		return errorFlash("phone.invalid")
+		return errorFlash("phone.invalid").at("number")
 	}
 	return said
 }

@@ -73,7 +73,7 @@ func (p *protection) showFirstPhone(w http.ResponseWriter, r *http.Request, f fi
 
 func (p *protection) addFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone) {
 	if problem := p.phoneNumbers.findPhoneProblem(r.PostForm.Get("number")); problem != "" {
-		p.showFirstPhone(w, r, f, errorFlash(problem))
+		p.showFirstPhone(w, r, f, errorFlash(problem).at("number"))
 		return
 	}
 	number := normalisePhoneNumber(r.PostForm.Get("number"))
@@ -108,6 +108,8 @@ func (p *protection) showFirstPhoneFailure(w http.ResponseWriter, r *http.Reques
 	case err != nil:
 		said, _ := p.logAndExplainError("adding a first phone", err)
 		p.showFirstPhone(w, r, f, said)
+	case r.PostForm.Has("code"):
+		p.showFirstPhone(w, r, f, explainRefusal(answer).at("code"))
 	default:
 		p.showFirstPhone(w, r, f, explainRefusal(answer))
 	}

@@ -71,10 +71,10 @@ func (p *passwordChange) handleNewPassword(w http.ResponseWriter, r *http.Reques
 func (p *passwordChange) replacePassword(w http.ResponseWriter, r *http.Request, s session) (said flash, status int) {
 	old, chosen := r.PostForm.Get("password"), r.PostForm.Get("new")
 	if chosen != r.PostForm.Get("again") {
-		return errorFlash("new-password.differ"), http.StatusBadRequest
+		return errorFlash("new-password.differ").at("again"), http.StatusBadRequest
 	}
 	if chosen == old { // a directory without a history would take it
-		return errorFlash("password.rejected.reused"), http.StatusBadRequest
+		return errorFlash("password.rejected.reused").at("new"), http.StatusBadRequest
 	}
 
 	change := directory.PasswordChange{Old: wire.NewSecret(old), New: wire.NewSecret(chosen)}

@@ -152,7 +152,7 @@ func (p *expiredPasswords) requireRenewalAllowed(
 // renewPassword checks the form, and changes the password unless said is Bad. Then the caller must tell the cluster.
 func (p *expiredPasswords) renewPassword(w http.ResponseWriter, r *http.Request, renewal passwordRenewal) (said flash, status int) {
 	if r.PostForm.Get("new") != r.PostForm.Get("again") {
-		return errorFlash("new-password.differ"), http.StatusBadRequest
+		return errorFlash("new-password.differ").at("again"), http.StatusBadRequest
 	}
 	change := directory.PasswordChange{Old: wire.NewSecret(r.PostForm.Get("password")), New: wire.NewSecret(r.PostForm.Get("new"))}
 	person, said, status := p.people.checkPassword(w, r, renewal.Person.Login, change.Old)
@@ -162,7 +162,7 @@ func (p *expiredPasswords) renewPassword(w http.ResponseWriter, r *http.Request,
 	case !said.Bad:
 		return errorFlash("new-password.not-needed"), http.StatusConflict
 	case person.ID != renewal.Person.ID:
-		return errorFlash(wrongPasswordText), http.StatusForbidden
+		return errorFlash(wrongPasswordText).at("password"), http.StatusForbidden
 	}
 	return p.writePassword(r, renewal.Account, person, change)
 }

@@ -116,7 +116,7 @@ func (p *passwordResetFlow) beginPasswordReset(ctx context.Context, call devicea
 	if _, err := p.findPersonToReset(ctx, call.Account, call.Device); err != nil {
 		return nil, err
 	}
-	q := describeSignIn(call.Request, p.languageOf(call.Request))
+	q := describeSignIn(call.Request)
 	q.Purpose, q.Service, q.Device.ID = wire.PurposePasswordReset, deviceapp.NewPasswordService, call.Device.ID
 	in, err := p.Cluster.BeginSignIn(ctx, call.Account.Account, q)
 	if err != nil {

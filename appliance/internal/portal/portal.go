@@ -14,6 +14,7 @@ import (
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/people/letters"
@@ -28,7 +29,7 @@ import (
 type Config struct {
 	URL                    string // at which people reach it
 	Company                string
-	Logo                   []byte
+	Brand                  brand.Brand
 	Help                   string         // whom to ask
 	Texts                  *texts.Catalog // nil: the built-in languages
 	Secret                 wire.Secret
@@ -56,18 +57,13 @@ type Config struct {
 	Log     hclog.Logger
 }
 
-const maxLogo = 256 << 10
-
 func (c Config) sender() letters.Sender {
 	return letters.Sender{URL: c.URL, Company: c.Company, Help: c.Help, Texts: c.Texts}
 }
 
 // Problems lists everything that is wrong with the settings.
 func (c Config) Problems() []error {
-	problems := c.sender().Problems()
-	if c.Logo != nil && (len(c.Logo) > maxLogo || detectImageType(c.Logo) == "") {
-		problems = append(problems, fmt.Errorf("logo_file: must be SVG, PNG, JPEG or WebP of at most %d KiB", maxLogo>>10))
-	}
+	problems := append(c.sender().Problems(), c.Brand.Problems()...)
 	if err := typed.CheckDomains(c.StripDomains); err != nil {
 		problems = append(problems, fmt.Errorf("strip_domains: %w", err))
 	}

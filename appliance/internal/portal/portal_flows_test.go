@@ -15,6 +15,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/mail"
 	"strongroom.internal/appliance/internal/portal/oidc"
@@ -54,7 +55,7 @@ func TestFlowsGetEveryFlowCallbackAndSettingThatTheyName(t *testing.T) {
 	f := newFlows(Config{
 		URL:                    "https://2fa.acme.example",
 		Company:                "ACME",
-		Logo:                   []byte("<svg/>"),
+		Brand:                  brand.Brand{Logo: []byte("<svg/>")},
 		Secret:                 wire.NewSecret("ours"),
 		Directory:              &directory.Directory{},
 		Gateways:               []access.Gateway{{}},

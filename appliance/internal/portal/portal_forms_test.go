@@ -35,10 +35,10 @@ func TestPagesReadNoUpload(t *testing.T) {
 	}
 }
 
-func TestFormThatIsTooLargeIsToldTheLimit(t *testing.T) {
+func TestFormThatIsTooLargeIsToldToShorten(t *testing.T) {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/veto", strings.NewReader("link="+strings.Repeat("x", 200<<10)))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	if newPortal(t, "ours").ServeHTTP(w, r); w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "128 KiB") {
+	if newPortal(t, "ours").ServeHTTP(w, r); w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "shorten what you entered") {
 		t.Errorf("the answer is %d: %s", w.Code, w.Body)
 	}
 }

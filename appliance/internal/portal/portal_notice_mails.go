@@ -30,7 +30,7 @@ func (c Config) composeNoticeMail(n wire.Notice, a *wire.Account, to letters.Add
 	case n.Type == wire.NoticeProtectionOn:
 		paragraphs = append(paragraphs, l.Text("mail.advice.ask"), l.Text("mail.advice.undo", "time", n.Data.ExpiresAt), link.ProtectionOff(c.URL))
 	default:
-		paragraphs = append(paragraphs, l.Text("mail.advice.stop"), link.Veto(c.URL))
+		paragraphs = append(paragraphs, l.Text("mail.advice.stop"), link.VetoOf(c.URL, vetoEvents[id]))
 	}
 	paragraphs = append(paragraphs, l.Text("mail.my-account")+"\n"+c.URL+"/")
 	return c.sender().ComposeMail(to, id+".subject", paragraphs...), true

@@ -14,7 +14,7 @@ func newSite(c Config) *site {
 	return &site{
 		URL:                 c.URL,
 		Company:             c.Company,
-		Logo:                c.Logo,
+		Brand:               c.Brand,
 		Texts:               c.Texts,
 		Cluster:             c.Cluster,
 		Log:                 c.Log,
@@ -47,6 +47,8 @@ func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.
 		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
 		MarkBrowser: steps.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
 		CanChangePassword: c.ChangeExpiredPasswords,
+		Brand:             c.Brand,
+		HasGateways:       len(c.Gateways) > 0,
 		AdmitInvitation:   setup.rules.admitDeviceInvitation,
 		DescribeOutlook:   setup.rules.describeAfterEnrolment,
 		ChargeAttempt: func(r *http.Request) (func(), bool) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,11 +83,34 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 	}
 }
 
+// displayOnlyFields are newer than the last release. They decide what a page shows, and nothing else.
+var displayOnlyFields = map[string][]string{
+	"device-step":  {"Step.SentTo"},
+	"flash":        {"Field"},
+	"kept-page":    {"Said.Field"},
+	"step":         {"SentTo"},
+	"step-page":    {"SentTo", "Way"},
+	"waiver-offer": {"Step.SentTo"},
+}
+
+// deleteField deletes a field from decoded JSON. The path has dots between its names.
+func deleteField(value any, path string) {
+	object, _ := value.(map[string]any)
+	if name, rest, isNested := strings.Cut(path, "."); isNested {
+		deleteField(object[name], rest)
+		return
+	}
+	delete(object, path)
+}
+
 // An older portal drops an unknown field when it seals a value again. So a new field must never restrict anything.
 func TestSealedJSONIsWrittenAsByTheLastRelease(t *testing.T) {
 	for name, example := range sealedTypes {
 		var written sealedRecord
 		convertByJSON(t, newSealedRecord(example), &written)
+		for _, path := range displayOnlyFields[name] {
+			deleteField(written.Full, path)
+		}
 		if diff := cmp.Diff(readSealedRecord(t, name), written); diff != "" {
 			t.Errorf("%s has other fields (-recorded +today):\n%s", name, diff)
 		}

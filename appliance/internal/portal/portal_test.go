@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/brand"
 )
 
 func newPortal(t *testing.T, secret string) *Portal {
@@ -42,8 +43,8 @@ func TestSessionEndsWithWhatOpenedIt(t *testing.T) {
 
 func TestConfigProblemsNameTheirKeys(t *testing.T) {
 	for _, url := range []string{"", "http://2fa.acme.example", "https://acme.example/2fa", "https://me@acme.example", "https://acme.example?x"} {
-		got := fmt.Sprint(Config{URL: url, Company: "A: B", Logo: []byte("text"), StripDomains: []string{"@acme"}}.Problems())
-		for _, key := range []string{"url:", "company:", "help:", "logo_file:", "strip_domains:"} {
+		got := fmt.Sprint(Config{URL: url, Company: "A: B", Brand: brand.Brand{Logo: []byte("text"), Accent: "red"}, StripDomains: []string{"@acme"}}.Problems())
+		for _, key := range []string{"url:", "company:", "help:", "logo_file:", "accent_colour:", "strip_domains:"} {
 			if !strings.Contains(got, key) {
 				t.Errorf("%q: %s is not among %s", url, key, got)
 			}

@@ -22,10 +22,10 @@ func describeNotice(n wire.Notice, a *wire.Account, login string, l texts.Langua
 	switch {
 	case isSignInWarning(n):
 		if n.Data.Service != "" {
-			add("mail.fact.service", strconv.Quote(n.Data.Service))
+			add("mail.fact.service", strconv.Quote(naming.TranslateService(n.Data.Service, l)))
 		}
 		if from := n.Data.Device; from != nil && from.Name != n.Data.Service { // RADIUS and PAM put the service there
-			add("mail.fact.browser", naming.QuoteForMail(from.Name))
+			add("mail.fact.browser", naming.QuoteForMail(naming.TranslateBrowser(from.Name, l)))
 		}
 		if place := n.Data.Place; place != nil && place.Label != "" {
 			add("mail.fact.place", strconv.Quote(place.Label))

@@ -1,12 +1,16 @@
 package portal
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/letters"
 )
+
+// vetoLinkPattern demands the event, because the page can't say otherwise what it stops.
+var vetoLinkPattern = regexp.MustCompile(`\nhttps://2fa.example/veto#account=ann%E2%80%AE&event=\w+&token=t0ken\n`)
 
 func TestNoticesAreMailedWithTheirVeto(t *testing.T) {
 	c, token := Config{URL: "https://2fa.example", Company: "ACME", Help: "Hal"}, wire.NewSecret("t0ken")
@@ -40,7 +44,7 @@ func TestNoticesAreMailedWithTheirVeto(t *testing.T) {
 		m, wanted := c.composeNoticeMail(wire.Notice{Type: x.notice, Data: wire.NoticeData{
 			Account: "ann\u202e", Credential: "k1", Kind: x.kind, Name: "see https://evil.example", LinkToken: x.token,
 		}}, &wire.Account{}, letters.Addressee{Login: "ann\u202e"})
-		veto := strings.Contains(m.Body, "\nhttps://2fa.example/veto#account=ann%E2%80%AE&token=t0ken\n")
+		veto := vetoLinkPattern.MatchString(m.Body)
 		if wanted != (x.subject != "") || wanted && (!strings.Contains(m.Subject, x.subject) || veto == x.token.IsZero() ||
 			strings.Contains(m.Body, "evil") || strings.Contains(m.Body, "\u202e")) {
 			t.Errorf("%s of %q gives %v, %+v", x.notice, x.kind, wanted, m)

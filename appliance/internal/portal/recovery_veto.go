@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
+	"strongroom.internal/appliance/internal/people/texts"
 )
 
 // vetoFlow lets an account's owner stop a change that waits.
@@ -26,6 +27,25 @@ type vetoFlow struct {
 func (p *vetoFlow) addVetoRoutes() {
 	p.addLinkRoutes("veto", p.submitVeto, newVetoView)
 	p.handleForm("/veto/text", p.vetoByText)
+}
+
+// vetoEvents has the event that a mail's link stops, by the id of that mail's texts. page-veto.html describes each.
+var vetoEvents = map[string]string{
+	"mail.added.passkey": "passkey",
+	"mail.pass":          "pass",
+	"mail.invited":       "invitation",
+	"mail.reset":         "reset",
+	"mail.removal":       "removal",
+	"mail.recovery":      "recovery",
+}
+
+// explainVeto returns the page after a veto. It says what has become of a passkey or a pass.
+func explainVeto(event string) messagePage {
+	page := notePage("note.vetoed")
+	if id := "veto.done." + event; texts.Exists(id) {
+		page.Body = append(infoFlash(id).Sentences, page.Body...)
+	}
+	return page
 }
 
 func newVetoView(r *http.Request) view {
@@ -45,7 +65,7 @@ func (p *vetoFlow) vetoByText(w http.ResponseWriter, r *http.Request) {
 	name, token := readUserName(r), findTextedToken(r.PostForm.Get("token"))
 	if name == "" || len(name) > maxName || token == "" {
 		again := newVetoView(r)
-		again.Status, again.Said = http.StatusBadRequest, errorFlash("veto.incomplete")
+		again.Status, again.Said = http.StatusBadRequest, errorFlash("veto.incomplete").at("token")
 		p.renderPage(w, r, again)
 		return
 	}
@@ -69,7 +89,7 @@ func (p *vetoFlow) submitVeto(w http.ResponseWriter, r *http.Request, l letters.
 	switch isWrong := client.IsRejection(err) || err == nil && answer.Outcome != wire.Done; {
 	case isWrong && r.PostForm.Has("token"):
 		again := newVetoView(r)
-		again.Status, again.Said = http.StatusForbidden, errorFlash("veto.failed")
+		again.Status, again.Said = http.StatusForbidden, errorFlash("veto.failed").at("token")
 		p.renderPage(w, r, again)
 		return true
 	case isWrong:
@@ -79,7 +99,7 @@ func (p *vetoFlow) submitVeto(w http.ResponseWriter, r *http.Request, l letters.
 		p.showCallError(w, r, "stopping a change", err)
 	default:
 		p.Log.Info("veto", "account", p.people.findLogin(r.Context(), l.Account), "entry", answer.Entry, "address", clientAddress(r))
-		p.showMessage(w, r, http.StatusOK, notePage("note.vetoed"))
+		p.showMessage(w, r, http.StatusOK, explainVeto(r.PostForm.Get("event")))
 	}
 	return false
 }

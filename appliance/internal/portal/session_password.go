@@ -20,12 +20,12 @@ const wrongPasswordText = "password.wrong"
 // zero, unless their password is right and has expired.
 func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ directory.Person, said flash, status int) {
 	if size := len(password.Reveal()); name == "" || len(name) > maxName || size == 0 || size > maxPassword {
-		return directory.Person{}, errorFlash("password.size"), http.StatusBadRequest
+		return directory.Person{}, errorFlash("password.size").at("password"), http.StatusBadRequest
 	}
 	limited := guard.NameForLimits(name, p.StripDomains)
 	refund, ok := p.guard.ChargePassword(w, r, limited)
 	if !ok {
-		return directory.Person{}, errorFlash("password.too-many"), http.StatusTooManyRequests
+		return directory.Person{}, errorFlash("password.too-many").at("password"), http.StatusTooManyRequests
 	}
 	person, err := p.Directory.Authenticate(r.Context(), name, password, p.StripDomains...)
 	p.Directory.ReportIfDisabled(r.Context(), p.Cluster, person, err)
@@ -34,7 +34,7 @@ func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name stri
 		p.Log.Info("password refused", "reason", string(why), "login", person.Login, "address", clientAddress(r))
 	}
 	if why != "" && !why.NeedsNewPassword() {
-		return directory.Person{}, errorFlash(wrongPasswordText), http.StatusForbidden
+		return directory.Person{}, errorFlash(wrongPasswordText).at("password"), http.StatusForbidden
 	}
 	refund()
 	if err != nil && why == "" {
@@ -44,7 +44,7 @@ func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name stri
 	p.followDirectoryLanguage(w, r, person)
 	p.guard.RememberName(w, r, limited)
 	if why != "" {
-		return person, errorFlash(expiredPasswordTexts[why]), http.StatusForbidden
+		return person, errorFlash(expiredPasswordTexts[why]).at("password"), http.StatusForbidden
 	}
 	return person, flash{}, http.StatusOK
 }

@@ -1,13 +1,11 @@
 package portal
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +15,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/people/texts"
 )
@@ -25,7 +24,7 @@ import (
 type site struct {
 	URL     string
 	Company string
-	Logo    []byte
+	Brand   brand.Brand
 	Texts   *texts.Catalog
 	Cluster *client.Client
 	Log     hclog.Logger
@@ -40,7 +39,7 @@ type site struct {
 	hasKeyInModule      func() bool  // the key that signs ID tokens
 	originWarningPeriod atomic.Int64 // the ten minutes in which the log last said that the origin is missing
 	overloadLogMinute   atomic.Int64 // in which it last said that the cluster is overloaded
-	translatedPages     sync.Map     // by page and language
+	idlePages           sync.Map     // a sync.Pool of templates for each page
 
 	chooseLanguage func(preferenceLists ...string) texts.Language
 	// findDetour is a callback with which each page leads back to the service whose request waits.
@@ -54,7 +53,7 @@ func (p *site) addSiteRoutes() {
 	p.mux.Handle("GET "+stylePath, style)
 	p.mux.Handle("GET /icon.svg", web.Icon())
 	p.mux.HandleFunc("GET "+keptPagePath, p.keptPages.showKeptPage)
-	p.mux.HandleFunc("GET /logo", p.serveLogo)
+	p.Brand.AddRoutes(p.mux)
 	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		p.showMessage(w, r, http.StatusNotFound, notePage("note.not-found"))
 	})
@@ -78,30 +77,9 @@ func (p *site) handleForm(path string, next http.HandlerFunc) {
 	})
 }
 
-func (p *site) serveLogo(w http.ResponseWriter, r *http.Request) {
-	if p.Logo == nil {
-		http.NotFound(w, r)
-		return
-	}
-	w.Header().Set("Content-Type", detectImageType(p.Logo))
-	w.Header().Set("Cache-Control", "public, max-age=3600")
-	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; sandbox") // SVG can have scripts
-	_, _ = w.Write(p.Logo)
-}
-
 func (p *site) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
 	answer, err := p.Cluster.Verify(ctx, account, wire.Verification{Ticket: &t})
 	return err == nil && answer.Outcome == wire.Done, err
-}
-
-func detectImageType(image []byte) string {
-	if media := http.DetectContentType(image); strings.HasPrefix(media, "image/") {
-		return media
-	}
-	if bytes.Contains(image, []byte("<svg")) {
-		return "image/svg+xml"
-	}
-	return ""
 }
 
 func writeJSON(w http.ResponseWriter, status int, value any) {

@@ -17,10 +17,11 @@ import (
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
-// flash is the message at the top of a page.
+// flash is the message of a page. It stands at its field, or else at the top.
 type flash struct {
 	Sentences []texts.Message
 	Bad       bool
+	Field     string // the id of the input that has caused it; empty: none has
 }
 
 // infoFlash takes the id of a text, and the name and value of each placeholder. An empty id says nothing.
@@ -128,7 +129,7 @@ func (f flash) withRetryHint(at time.Time) flash {
 
 // explainPasswordRejection says why the directory doesn't take a new password.
 func explainPasswordRejection(rejection directory.PasswordRejection) flash {
-	return errorFlash("password.rejected." + string(rejection))
+	return errorFlash("password.rejected." + string(rejection)).at("new")
 }
 
 // maxParagraphBytes is the length above which a message is set in paragraphs.
@@ -151,8 +152,13 @@ const flashCookie = "said"
 
 // storedFlash is a flash in its cookie, in the reader's language.
 type storedFlash struct {
-	Text string
-	Bad  bool
+	Text  string
+	Bad   bool
+	Field string `json:",omitzero"`
+}
+
+func (stored storedFlash) restore() flash {
+	return flash{Sentences: []texts.Message{texts.Verbatim(stored.Text)}, Bad: stored.Bad, Field: stored.Field}
 }
 
 // redirectHome redirects to the first page, which then shows the message.
@@ -164,7 +170,7 @@ func (p *site) redirectHome(w http.ResponseWriter, r *http.Request, said flash) 
 // storeFlash leaves a message for the next page that calls takeFlash.
 func (p *site) storeFlash(w http.ResponseWriter, r *http.Request, said flash) {
 	if len(said.Sentences) > 0 {
-		stored := storedFlash{strings.Join(sayInParagraphs(p.languageOf(r), said.Sentences), "\n"), said.Bad}
+		stored := storedFlash{strings.Join(sayInParagraphs(p.languageOf(r), said.Sentences), "\n"), said.Bad, said.Field}
 		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), stored), 0)
 	}
 }
@@ -176,7 +182,7 @@ func (p *site) takeFlash(w http.ResponseWriter, r *http.Request) flash {
 		return flash{}
 	}
 	p.setCookie(w, flashCookie, "", 0)
-	return flash{Sentences: []texts.Message{texts.Verbatim(stored.Text)}, Bad: stored.Bad}
+	return stored.restore()
 }
 
 // explainToApp is a refusal that the app shows as it is.

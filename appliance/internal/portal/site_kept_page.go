@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"time"
-
-	"strongroom.internal/appliance/internal/people/texts"
 )
 
 // keptPages gives the answer to each form an address of its own, and redirects there (Post/Redirect/Get). So a reload, Back and a second
@@ -93,7 +91,7 @@ func (p *keptPages) keepPage(w http.ResponseWriter, r *http.Request, v view) (ad
 	if !needsOwnAddress(r, v) {
 		return "", false
 	}
-	kept := keptPage{View: v, Said: storedFlash{p.languageOf(r).Say(v.Said.Sentences...), v.Said.Bad}}
+	kept := keptPage{View: v, Said: storedFlash{p.languageOf(r).Say(v.Said.Sentences...), v.Said.Bad, v.Said.Field}}
 	if v.State != nil {
 		kept.View = view{Page: v.Page, Status: v.Status}
 		kept.State, _ = json.Marshal(v.State) // our own structs
@@ -131,7 +129,7 @@ func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if kept.Said.Text != "" {
-		kept.View.Said = flash{Sentences: []texts.Message{texts.Verbatim(kept.Said.Text)}, Bad: kept.Said.Bad}
+		kept.View.Said = kept.Said.restore()
 	}
 	if redraw := p.redrawers[kept.View.Page]; redraw != nil {
 		redraw(w, r, kept)

@@ -2,7 +2,6 @@ package portal
 
 import (
 	"net/http"
-	"strings"
 	"time"
 
 	"strongroom.internal/appliance/internal/people/directory"
@@ -17,7 +16,7 @@ const (
 
 // languageOf returns the language in which a request is answered.
 func (p *site) languageOf(r *http.Request) texts.Language {
-	return p.chooseLanguage(p.readLanguageCookie(r), r.Header.Get("Accept-Language"))
+	return p.chooseLanguage(p.readLanguageCookie(r), r.Header.Get("Accept-Language")).InZone(p.readZone(r))
 }
 
 // readLanguageCookie returns the language tag in the request's cookie.
@@ -58,13 +57,5 @@ func (p *site) languageOfCode(r *http.Request) string {
 	return p.languageOf(r).Tag
 }
 
-// maxShownName is what the API takes as the name of a browser or a service, in bytes.
-const maxShownName = 64
-
-// cutShownName keeps a company's long text from making a sign-in fail.
-func cutShownName(name string) string {
-	return strings.ToValidUTF8(name[:min(len(name), maxShownName)], "")
-}
-
-// nameOwnService returns what trusted devices and the log call the portal's own pages.
-func nameOwnService(l texts.Language) string { return cutShownName(l.Text("account.title")) }
+// nameOwnService returns what the log calls the portal's own pages. naming.TranslateService translates it for readers.
+func nameOwnService() string { return texts.English().Text("account.title") }

@@ -17,7 +17,7 @@ func (p *site) addLinkRoutes(name string, next linkHandler, page func(*http.Requ
 		l, ok := letters.ParseLink(r.PostForm.Get("link"))
 		if !ok {
 			again := page(r)
-			again.Status, again.Said = http.StatusBadRequest, errorFlash("link.incomplete")
+			again.Status, again.Said = http.StatusBadRequest, errorFlash("link.incomplete").at("link")
 			p.renderPage(w, r, again)
 			return
 		}

@@ -15,6 +15,7 @@ import (
 
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/texts"
 )
 
@@ -70,14 +71,17 @@ func languageFuncs(l texts.Language) template.FuncMap {
 	}
 }
 
-// translatePage returns the template of a page in a language.
-func (p *site) translatePage(name string, l texts.Language) *template.Template {
-	key := [2]string{name, l.Tag}
-	page, isKnown := p.translatedPages.Load(key)
-	if !isKnown {
-		page, _ = p.translatedPages.LoadOrStore(key, template.Must(pages()[name].Clone()).Funcs(languageFuncs(l)))
+// borrowPage returns the template of a page for one reader's language and time zone. Only that request may use it,
+// until it calls giveBack. Templates are reused, because preparing one takes milliseconds.
+func (p *site) borrowPage(name string, l texts.Language) (page *template.Template, giveBack func()) {
+	stored, _ := p.idlePages.LoadOrStore(name, &sync.Pool{})
+	pool := stored.(*sync.Pool)
+
+	page, isIdle := pool.Get().(*template.Template)
+	if !isIdle {
+		page = template.Must(pages()[name].Clone())
 	}
-	return page.(*template.Template)
+	return page.Funcs(languageFuncs(l)), func() { pool.Put(page) }
 }
 
 // view is what a template gets. The answer to a form is drawn from its JSON: see keptPages. So its Data must need no method and no type
@@ -104,11 +108,12 @@ type view struct {
 // frame is what renderPage adds to each view.
 type frame struct {
 	Company, CSRF, Nonce, Style string
-	Logo                        bool
+	Brand                       brand.Brand
 	HasAccountPage              bool   // the first page signs people in
 	OffersNewPassword           bool   // people can change their password here
 	Waiting                     string // the service whose request waits for a detour
 	OwnAddress                  string // for the script to put into the history
+	ZoneCookie                  string // the name under which the script stores the time zone
 	Script                      template.JS
 }
 
@@ -116,7 +121,8 @@ type frame struct {
 const anyOrigin = "*"
 
 func (p *site) renderPage(w http.ResponseWriter, r *http.Request, v view) {
-	v.Company, v.Logo, v.Style, v.Script = p.Company, p.Logo != nil, stylePath, template.JS(script)
+	v.Company, v.Brand, v.Style, v.Script = p.Company, p.Brand, stylePath, template.JS(script)
+	v.ZoneCookie = p.guard.CookieName(zoneCookie)
 	v.CSRF, v.Nonce = p.guard.FormToken(w, r), rand.Text()
 	v.HasAccountPage, v.OffersNewPassword = p.hasAccountPage, p.offersNewPassword
 	if service, origin, ok := p.findDetour(w, r); ok {
@@ -134,7 +140,9 @@ func (p *site) renderPage(w http.ResponseWriter, r *http.Request, v view) {
 		return
 	}
 	w.Header().Set("Content-Language", l.Tag)
-	page := web.Page{Template: p.translatePage(v.Page, l), Data: v, Nonce: v.Nonce, Policy: "connect-src 'self'; frame-ancestors 'none'"}
+	translated, giveBack := p.borrowPage(v.Page, l)
+	defer giveBack()
+	page := web.Page{Template: translated, Data: v, Nonce: v.Nonce, Policy: "connect-src 'self'; frame-ancestors 'none'"}
 	if v.Back != anyOrigin {
 		page.Policy += strings.TrimSpace("; form-action 'self' " + v.Back)
 	}

@@ -115,7 +115,7 @@ func (p *waivers) waiveSignIn(
 		Key: p.guard.DeriveSessionKey(w, r, key.Salt).PublicKey(), Uses: []wire.SessionUse{{Kind: wire.SessionPrompt, Minutes: promptMinutes}},
 	}
 	request := wire.Verification{Waiver: &wire.WaiverRequest{Application: q.Client, Person: person.ID, Session: session}}
-	ctx := client.WithBrowser(client.WithAddress(r.Context(), clientAddress(r).String()), nameBrowser(r, p.languageOf(r)))
+	ctx := client.WithBrowser(client.WithAddress(r.Context(), clientAddress(r).String()), nameBrowser(r))
 	answer, err := p.Cluster.Verify(d.AddTo(ctx), s.Account, request)
 	if err != nil || answer.Outcome != wire.Waived {
 		return keyRef{}, err
@@ -217,7 +217,8 @@ func (p *waivers) claimAndSend(ctx context.Context, person directory.Person, acc
 		return err
 	}
 	if err = errors.New("the cluster's answer with the invitation token was lost"); answer.Issued != nil {
-		to := letters.Addressee{Login: person.Login, Language: person.Language, Outlook: p.rules.readOutlook(ctx, account)}
+		to := letters.Addressee{Login: person.Login, Name: person.DisplayName, Language: person.Language}
+		to.Outlook = p.rules.readOutlook(ctx, account)
 		m := p.sender.InvitationMail(letters.Link{Account: account, Token: answer.Issued.Invitation}, to, answer.Issued.ExpiresAt)
 		m.To = person.Address
 		err = p.Mail.Send(ctx, m)

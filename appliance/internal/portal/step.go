@@ -58,6 +58,7 @@ type step struct {
 	ExpiresAt   time.Time
 	Generations string // see digestGenerations
 	Channel     string // of the last code that was sent to a phone
+	SentTo      string `json:",omitzero"` // the id of that phone, only for the button that sends again
 	offeredMethods
 }
 
@@ -90,8 +91,6 @@ func (p *secondFactor) addStepRoutes() {
 // register says what follows the steps that have this name in For.
 func (p *secondFactor) register(name string, use purpose) { p.purposes[name] = use }
 
-const notACodeText = "code.not-a-code"
-
 // handleCodeForm verifies the code that the user has entered.
 // It doesn't use the form's Idempotency-Key, because a resubmitted form would then be accepted again.
 func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) {
@@ -100,7 +99,7 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 		p.showStep(w, r, s, errorFlash("step.only-passkey"), http.StatusBadRequest)
 		return
 	} else if !ok {
-		p.showStep(w, r, s, errorFlash(notACodeText), http.StatusBadRequest)
+		p.showStep(w, r, s, explainMalformedCode(findWayOfForm(r, s)), http.StatusBadRequest)
 		return
 	}
 	if s.Change { // the cluster takes codes for a change under every policy, and the account may have changed since the step began
@@ -180,21 +179,10 @@ func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s
 		}
 		p.showStep(w, r, s, said, status)
 	case s.Channel != "" && r.URL.Path == "/step/send":
-		p.showStep(w, r, s, explainCodeRefusal(answer).followedBy("code.last-may-work"), http.StatusBadRequest)
+		p.showStep(w, r, s, explainCodeRefusal(answer, waySent).followedBy("code.last-may-work"), http.StatusBadRequest)
 	default:
-		p.showStep(w, r, s, explainCodeRefusal(answer), http.StatusBadRequest)
+		p.showStep(w, r, s, explainCodeRefusal(answer, findWayOfForm(r, s)), http.StatusBadRequest)
 	}
-}
-
-// explainCodeRefusal says why a code wasn't accepted or sent, and what to do.
-func explainCodeRefusal(a *wire.Answer) flash {
-	switch a.Outcome {
-	case wire.Wrong, wire.Spent, wire.Expired:
-		return errorFlash("code.wrong-or-used")
-	case wire.Locked, wire.Limit:
-		return explainRefusal(a).followedBy("code.backup-works")
-	}
-	return explainRefusal(a)
 }
 
 func (p *secondFactor) sendCode(w http.ResponseWriter, r *http.Request, s step) {
@@ -209,7 +197,7 @@ func (p *secondFactor) sendCode(w http.ResponseWriter, r *http.Request, s step) 
 		p.showStepFailure(w, r, s, answer, err)
 		return
 	}
-	s.Channel = cmp.Or(q.Channel, wire.ChannelText)
+	s.Channel, s.SentTo = cmp.Or(q.Channel, wire.ChannelText), q.Phone
 	p.showStep(w, r, s, infoFlash(codeSentText), http.StatusOK)
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
@@ -61,9 +60,9 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 func (p *secondFactor) chooseSignIn(
 	w http.ResponseWriter, r *http.Request, s *step, a *wire.Account, policy tenantPolicy,
 ) (q wire.NewSignIn, ok bool) {
-	q = describeSignIn(r, p.languageOf(r))
+	q = describeSignIn(r)
 	if policy.StatesOffers {
-		q.Service = s.nameService(p.languageOf(r))
+		q.Service = s.nameService()
 	}
 	if policy.StatesOffers && !policy.Offers.TrustedBrowsers { // so the page doesn't offer to trust one
 		s.Fresh = true
@@ -161,8 +160,8 @@ func (p *secondFactor) showFirstPage(
 }
 
 // describeSignIn has what trusted devices show about a sign-in in this browser.
-func describeSignIn(r *http.Request, l texts.Language) wire.NewSignIn {
-	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r, l)}
+func describeSignIn(r *http.Request) wire.NewSignIn {
+	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r)}
 	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: browser}
 	if at := clientAddress(r); at.IsValid() {
 		q.Address = at.String()

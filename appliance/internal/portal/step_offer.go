@@ -28,9 +28,6 @@ type offeredMethods struct {
 // hasCodeWithoutSending reports whether the person can read a code without having one sent.
 func (o offeredMethods) hasCodeWithoutSending() bool { return o.Devices || o.DeviceCodes || o.App }
 
-// HasDigits reports whether the page needs the field for six digits.
-func (o offeredMethods) HasDigits() bool { return o.hasCodeWithoutSending() || len(o.Phones) > 0 }
-
 // maxNamedDevices is the most devices that the page of a step lists. With more, it lists none.
 const maxNamedDevices = 4
 
@@ -51,7 +48,7 @@ func listDeviceTitles(a *wire.Account, login string, l texts.Language) (titles [
 
 // isEmpty reports that no code can finish the step.
 func (o offeredMethods) isEmpty() bool {
-	return !o.HasDigits() && o.NoBackup
+	return !o.hasCodeWithoutSending() && len(o.Phones) == 0 && o.NoBackup
 }
 
 // offerMethods keeps those of a sign-in's methods that the step allows.

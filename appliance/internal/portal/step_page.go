@@ -3,6 +3,7 @@ package portal
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,12 +13,14 @@ import (
 // stepPage is the state of the page that asks for a second factor.
 type stepPage struct {
 	step
-	Trust, Backup, Coding bool // as they were in the form
+	Trust, Backup, Coding bool   // as they were in the form
+	Way                   string `json:",omitzero"` // the way that the user has tried; empty: none
 
 	// drawStep sets these.
-	Awaited      string `json:"-"`
-	Title, Lead  string `json:"-"` // as in pageTerms
-	HidesLostWay bool   `json:"-"`
+	Ways         []string `json:"-"`
+	Awaited      string   `json:"-"`
+	Title, Lead  string   `json:"-"` // as in pageTerms
+	HidesLostWay bool     `json:"-"`
 }
 
 // redrawTimeout bounds the check whether a page's work is done. Without an answer the page is drawn, and its form says what is wrong.
@@ -29,15 +32,17 @@ func (p *secondFactor) showStep(w http.ResponseWriter, r *http.Request, s step, 
 	page := stepPage{
 		step: s, Trust: r.PostForm.Get("trust") != "", Backup: r.PostForm.Get("backup") != "",
 		Coding: r.URL.Path == "/step/code" || r.URL.Path == "/step/send",
+		Way:    findWayOfForm(r, s),
 	}
 	p.drawStep(w, r, page, view{Said: said, Status: status})
 }
 
 // drawStep renders the page that asks for a second factor. It uses only Status and Said of v.
 func (p *secondFactor) drawStep(w http.ResponseWriter, r *http.Request, page stepPage, v view) {
-	s, title := page.step, "step.title.code"
-	if s.Key != nil {
-		title = "step.title.passkey"
+	s := page.step
+	page.Ways = page.listWays()
+	if !slices.Contains(page.Ways, page.Way) {
+		page.Way = page.chooseFirstWay()
 	}
 
 	t := p.purposes.findTerms(s.stepRequest).page
@@ -45,9 +50,9 @@ func (p *secondFactor) drawStep(w http.ResponseWriter, r *http.Request, page ste
 	page.Awaited = p.sealAwaitedSignIn(w, r, s)
 
 	p.renderPage(w, r, view{
-		Page: "step", Title: title, Status: v.Status, Said: v.Said, Back: s.Back, OffersVeto: !s.Change, Data: page, State: page,
-		OffersAccount: t.offersDetour,
-		Flow:          p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
+		Page: "step", Title: page.FindHeading(page.Way), Status: v.Status, Said: v.Said, Data: page, State: page,
+		Back: s.Back, OffersVeto: !s.Change, OffersAccount: t.offersDetour,
+		Flow: p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/texts"
 )
 
 // stepRequest is what a flow passes in when it asks for a second factor. step embeds it, so the sealed JSON is flat.
@@ -42,8 +41,8 @@ type stepRequest struct {
 func (q stepRequest) isMethodAllowed(method string) bool { return !slices.Contains(q.Refused, method) }
 
 // nameService returns what trusted devices and the log call the application of a step.
-func (q stepRequest) nameService(l texts.Language) string {
-	return cmp.Or(q.Service, nameOwnService(l))
+func (q stepRequest) nameService() string {
+	return cmp.Or(q.Service, nameOwnService())
 }
 
 // purpose is a flow's part in its steps. The answer comes in a later request, perhaps at another portal. So a flow

@@ -100,8 +100,8 @@ func (p *admission) logRefusal(r *http.Request, q stepRequest, d access.Decision
 	if reason := d.ReasonToLog(); reason != "" {
 		p.reportRefusal(r, q, reason)
 	} else if q.Account != "" {
-		signIn := describeSignIn(r, p.languageOf(r))
-		signIn.Service = p.nameRefusedService(r, q)
+		signIn := describeSignIn(r)
+		signIn.Service = p.nameRefusedService(q)
 		_, _ = p.Cluster.BeginSignIn(d.AddTo(r.Context()), q.Account, signIn)
 	}
 }
@@ -109,11 +109,11 @@ func (p *admission) logRefusal(r *http.Request, q stepRequest, d access.Decision
 // reportRefusal has the cluster log that the portal refuses a step. The reason is one of wire.Refusal.
 func (p *admission) reportRefusal(r *http.Request, q stepRequest, reason string) {
 	if q.Account != "" {
-		who := client.Prompt{Account: q.Account, Service: p.nameRefusedService(r, q), Address: clientAddress(r).String()}
+		who := client.Prompt{Account: q.Account, Service: p.nameRefusedService(q), Address: clientAddress(r).String()}
 		p.Cluster.LogRefusal(r.Context(), who, reason)
 	}
 }
 
-func (p *admission) nameRefusedService(r *http.Request, q stepRequest) string {
-	return cmp.Or(p.purposes.findTerms(q).loggedAs, q.nameService(p.languageOf(r)))
+func (p *admission) nameRefusedService(q stepRequest) string {
+	return cmp.Or(p.purposes.findTerms(q).loggedAs, q.nameService())
 }

@@ -1,17 +1,15 @@
 package portal
 
 import (
-	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/people/naming"
 )
 
 // trustedBrowsers keeps the cookies of the browsers that accounts trust.
@@ -47,7 +45,7 @@ func (p *trustedBrowsers) setTrustCookie(w http.ResponseWriter, account string, 
 // trustBrowser registers this browser as trusted, and sets its cookie.
 // It is a separate call, so that a policy against trusted browsers doesn't make the sign-in fail.
 func (p *trustedBrowsers) trustBrowser(w http.ResponseWriter, r *http.Request, s step, by proof) {
-	q := wire.NewCredential{Name: nameBrowser(r, p.languageOf(r)), Browser: wire.NewSecret(rand.Text())}
+	q := wire.NewCredential{Name: nameBrowser(r), Browser: wire.NewSecret(rand.Text())}
 	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), s.Account, q)
 	if err != nil {
 		p.Log.Warn("a browser doesn't become trusted", "account", s.Login, "error", err)
@@ -56,21 +54,4 @@ func (p *trustedBrowsers) trustBrowser(w http.ResponseWriter, r *http.Request, s
 	p.setTrustCookie(w, s.Account, q.Browser, answer.Issued)
 }
 
-// nameBrowser is what the owner reads in the list of browsers. None of the header's own text gets into it.
-func nameBrowser(r *http.Request, l texts.Language) string {
-	first := func(marksAndNames ...string) string {
-		for i := 0; i < len(marksAndNames); i += 2 {
-			if strings.Contains(r.UserAgent(), marksAndNames[i]) {
-				return marksAndNames[i+1]
-			}
-		}
-		return ""
-	}
-	name := first("Edg", "Edge", "Firefox", "Firefox", "FxiOS", "Firefox", "Chrome", "Chrome", "CriOS", "Chrome", "Safari", "Safari")
-	name = cmp.Or(name, l.Text("browser.unknown"))
-	system := first("Windows", "Windows", "Android", "Android", "iPhone", "iPhone", "iPad", "iPad", "Mac OS", "macOS", "Linux", "Linux")
-	if system != "" {
-		name = l.Text("browser.on-system", "browser", name, "system", system)
-	}
-	return cutShownName(name)
-}
+func nameBrowser(r *http.Request) string { return naming.NameBrowser(r.UserAgent()) }

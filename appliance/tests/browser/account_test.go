@@ -60,7 +60,7 @@ func (w *accountWalk) enterPassword(password string) {
 }
 
 func (w *accountWalk) enterBackupCode() {
-	w.Unfold("#help")
+	w.Click("#choose-backup")
 	w.Fill("#backup", w.backupCodes[0])
 	w.Click("#use-backup")
 	w.backupCodes = w.backupCodes[1:]

@@ -20,6 +20,8 @@ func TestInteropAxeOnJourneys(t *testing.T) { walkJourneys(startChromiumWithAxe(
 
 func TestInteropAxeOnMyAccount(t *testing.T) { walkMyAccount(startChromiumWithAxe(t)) }
 
+func TestInteropAxeOnWaysToSignIn(t *testing.T) { walkWays(startChromiumWithAxe(t), newBrandedSite(t)) }
+
 func TestInteropAxeOnSingleSignOn(t *testing.T) {
 	s := site.Start(t, site.Config{PortalTables: site.OrdinaryClientTables})
 	app, _ := s.EnrolApp(s.Invite("ann"))
@@ -69,7 +71,7 @@ func addAxe(c *chromium.Browser) *chromium.Browser {
 			}
 		}
 		awaitPromise := func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }
-		w.Run(chromedp.Evaluate(axe, nil), chromedp.Evaluate(`axe.run()`, &result, awaitPromise))
+		w.Run(chromedp.Evaluate(axe, nil), chromedp.Evaluate(rig.RunAxe, &result, awaitPromise))
 		t.Logf("%s: %d rules pass, %d violations", screen, len(result.Passes), len(result.Violations))
 		if len(result.Violations) > 0 {
 			t.Errorf("%s: %+v", screen, result.Violations)

@@ -42,7 +42,7 @@ func walkJourneys(c *chromium.Browser) {
 	w.See("enrolled", "You are all set")
 
 	w.Open(s.PortalURL + s.SignRequest("ann", time.Now()))
-	w.Click("#use-code")
+	w.Click("#choose-code")
 	w.See("prompt", "You are signing in to")
 	if service := w.Read("#service strong"); service != "Wiki" {
 		c.T.Errorf("the prompt names %q", service)

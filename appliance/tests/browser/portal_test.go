@@ -99,7 +99,7 @@ func (w *walk) turnProtectionOnAndOff() {
 		w.phone.Click("#add-phone")
 		w.phone.Fill("#number", site.AnnsNumber)
 		w.phone.Click("#new-phone [value=text]")
-		w.phone.Click("#help")
+		w.phone.Click("#choose-backup")
 		w.phone.Fill("#backup", w.backupCodes[0])
 		w.phone.Click("#use-backup")
 	})

@@ -22,7 +22,7 @@ func TestDirectoryTellsOnlyTheOwnerOfAnExpiredPassword(t *testing.T) {
 	}
 	for name, password := range map[string]string{"ann": "a wrong one", "bob": rig.Password, "nobody": rig.Password} {
 		s.NewBrowser().Get("/").Submit("/", site.Fields{"user": name, "password": password}).
-			RequireText("That name and password don't go together")
+			RequireText("That username and password don't go together")
 		reply := s.AskRADIUS(site.RADIUSRequest{Gateway: site.VPNGateway, Name: name, Typed: password})
 		if reply.IsChallenge() || !reply.HasOnlyHint() {
 			t.Errorf("the VPN answers %s with %v", name, reply)

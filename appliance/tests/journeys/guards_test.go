@@ -60,7 +60,7 @@ func TestPasskeyIsWorthWhatHasAddedIt(t *testing.T) {
 	if token := requireToken(s.NewBrowser().OpenPrompt("ann").UsePasskey(first), "ann"); slices.Contains(token.AMR, "fido") {
 		t.Errorf("the token is %+v", token)
 	}
-	thief.Get("/").RequireText("counts as a code until")
+	thief.Get("/").RequireText("this one works only from")
 	warning := s.Notices.Await(func(n wire.Notice) bool {
 		return n.Type == wire.NoticeCredentialAdded && !n.Data.LinkToken.IsZero()
 	})
@@ -71,7 +71,7 @@ func TestPasskeyIsWorthWhatHasAddedIt(t *testing.T) {
 	third := s.SignInWithCode("ann", codes[1]).AddPasskey()
 	app, _ := s.EnrolApp(s.Invite("bob"))
 	s.ChangePolicy(func(p *wire.Policy) { p.PasskeyRequired = true })
-	s.NewBrowser().EnterPassword("ann").UsePasskey(third).RequireName("step").RequireText("counts as a code until")
+	s.NewBrowser().EnterPassword("ann").UsePasskey(third).RequireName("step").RequireText("this one works only from")
 	bobsFirst := s.SignInWithCode("bob", app.NextCode()).AddPasskey()
 	bob := s.NewBrowser()
 	bob.Authorise(site.ChatClient).EnterSSOPassword("bob").UsePasskey(bobsFirst).RequireTokens(site.ChatClient)

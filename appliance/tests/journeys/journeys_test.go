@@ -53,7 +53,7 @@ func replaceSyncedPasskey(s *site.Site, name string) {
 	lost := s.FindNewestCredential(name, wire.KindPasskey)
 	s.SuspendCredential(name, lost)
 
-	step := s.NewBrowser().EnterPassword(name).RequireText("Use a backup code")
+	step := s.NewBrowser().EnterPassword(name).RequireText("Enter a backup code")
 	if step.HasForm("/step/code", site.Fields{"code": "123456"}) || step.Shows("Didn’t get a code") {
 		s.T.Errorf("somebody with only backup codes is asked for digits: %v", step)
 	}
@@ -73,7 +73,7 @@ func cancelFirstTry(s *site.Site, name string) {
 	if codes := again.UsePasskey(key).ReadBackupCodes(); len(codes) != 10 {
 		s.T.Errorf("there are %d backup codes", len(codes))
 	}
-	if step := s.NewBrowser().EnterPassword(name); step.Shows("Use a code instead") || !step.Shows("Use a backup code") {
+	if step := s.NewBrowser().EnterPassword(name); step.Shows("Use my authenticator app") || !step.Shows("Use a backup code") {
 		s.T.Errorf("a passkey and backup codes get %v", step)
 	}
 }

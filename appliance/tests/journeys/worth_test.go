@@ -54,7 +54,7 @@ func TestNewAppSaysWhyItWaits(t *testing.T) {
 	app := qrCode.ScanSeed()
 	qrCode.EnterFirstCode(app)
 
-	const reason = "only where the second factor that added it works"
+	const reason = "Some applications may not accept this until"
 	b.Get("/").RequireText(reason)
 	s.NewBrowser().OpenPrompt("ann").EnterCode(app.NextCode()).RequireText(reason)
 	e, err := s.OpenExplainer(connect.RADIUS).Explain(t.Context(), connect.Question{Name: "ann", Application: "vpn"})

@@ -201,3 +201,15 @@ func FuzzCompany(f *testing.F) {
 		}
 	})
 }
+
+func TestPortalAndHelpDeskInheritTheLook(t *testing.T) {
+	c := mustParseExample(t, "tenant =", "accent_colour = '#8b1e3f'\nlogo_file = 'acme-ca.pem'\ntenant =")
+	for _, in := range c.instances {
+		showsPages := in.part == portalPart || in.part == deskPart
+		for _, key := range []string{"accent_colour", "logo_file"} {
+			if hasKey := in.settings[key] != nil; hasKey != showsPages {
+				t.Errorf("%s has %s = %v", in.Name, key, in.settings[key])
+			}
+		}
+	}
+}

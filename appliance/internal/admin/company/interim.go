@@ -24,7 +24,8 @@ type interim struct {
 var (
 	// neutralKeys don't decide who gets in, and keep their present value.
 	neutralKeys = []string{
-		"company", "help", "default_language", "languages", "texts_dir", "logo_file", "smtp", "push", "phone_countries",
+		"company", "help", "default_language", "languages", "texts_dir", "logo_file", "accent_colour",
+		"smtp", "push", "phone_countries",
 		"nodes", "credentials", "renew", "metrics_listen", "listen", "listen_accounting", "url", "passkey_is_enough",
 		"tls_cert_file", "tls_key_file", "secret_file", "webhook_secret_file",
 		"urls", "ca_file", "bind_dn", "bind_password_file", "mail_attribute",

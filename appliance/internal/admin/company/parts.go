@@ -28,14 +28,15 @@ const roleFrontend, roleAuditor = "frontend", "auditor"
 var (
 	textKeys   = []string{"company", "default_language", "languages", "texts_dir"}
 	sharedKeys = append([]string{"help", "ldap", "smtp"}, textKeys...)
+	pageKeys   = append([]string{"logo_file", "accent_colour"}, sharedKeys...)
 
 	siemPart   = &part{Connector: connect.SIEM, keys: oneKey(roleAuditor), addDefaults: func(table, string) {}}
 	smsPart    = &part{Connector: connect.SMS, inherits: textKeys, webhookSetting: "secret_file", addDefaults: addSMSDefaults}
 	portalPart = &part{
-		Connector: connect.Portal, keys: oneKey(roleFrontend), inherits: sharedKeys, webhookSetting: "webhook_secret_file", addDefaults: addPortalDefaults,
+		Connector: connect.Portal, keys: oneKey(roleFrontend), inherits: pageKeys, webhookSetting: "webhook_secret_file", addDefaults: addPortalDefaults,
 	}
 	deskPart = &part{
-		Connector: connect.Helpdesk, inherits: sharedKeys, addDefaults: addDeskDefaults,
+		Connector: connect.Helpdesk, inherits: pageKeys, addDefaults: addDeskDefaults,
 		keys: []partKey{{"credentials", "helpdesk", "desk"}, {"verifier_credentials", "verifier", "verifier"}},
 	}
 	radiusPart = &part{Connector: connect.RADIUS, keys: oneKey("verifier"), inherits: []string{"ldap", "help"}, addDefaults: addRadiusDefaults}

@@ -69,7 +69,7 @@ func (d *Delivery) inviteAccount(ctx context.Context, row bulk.Name, r wire.NewI
 		return letter{}, bulk.RowError(fmt.Sprintf("another row also refers to the account %+q", a.Account))
 	}
 	saved, moved := d.savedLetter(a.Account, to.address)
-	saved.login, saved.language = to.login, to.language
+	saved.login, saved.name, saved.language = to.login, to.name, to.language
 	if !moved && saved.hasTokenOf(a.Invitation) &&
 		term.FormatTime(a.Invitation.ExpiresAt) == term.FormatTime(saved.ExpiresAt) {
 		return saved, d.saveLetter(saved)

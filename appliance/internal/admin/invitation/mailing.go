@@ -47,7 +47,7 @@ func (d *Delivery) mailLetters(ctx context.Context, list []letter) error {
 }
 
 func (d *Delivery) composeMail(ctx context.Context, l letter) mail.Message {
-	to := letters.Addressee{Login: l.login, Language: l.language}
+	to := letters.Addressee{Login: l.login, Name: l.name, Language: l.language}
 	if d.Exposed {
 		return d.portal.ReplacementMail(to, l.exposedIn, l.exposed)
 	}

@@ -40,7 +40,7 @@ func (d *Delivery) isKnownName(ctx context.Context, name string) (bool, error) {
 }
 
 // recipient is whom a letter is for.
-type recipient struct{ login, address, language string }
+type recipient struct{ login, name, address, language string }
 
 // describeOwner returns the login, the address and the language of an account's owner. person is the result of findPerson.
 func (d *Delivery) describeOwner(ctx context.Context, person directory.Person, account *wire.Account) (recipient, error) {
@@ -52,7 +52,10 @@ func (d *Delivery) describeOwner(ctx context.Context, person directory.Person, a
 			return recipient{}, explainLookupError(err)
 		}
 	}
-	return recipient{login: cmp.Or(person.Login, directory.LoginOf(account)), address: person.Address, language: person.Language}, nil
+	return recipient{
+		login: cmp.Or(person.Login, directory.LoginOf(account)), name: person.DisplayName,
+		address: person.Address, language: person.Language,
+	}, nil
 }
 
 // explainLookupError makes a refusal the error of one row. Any other error stops the command.

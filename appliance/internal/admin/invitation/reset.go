@@ -169,7 +169,7 @@ func (d *Delivery) checkResets(ctx context.Context, reset Reset) (resets []wire.
 func (d *Delivery) letterForReset(ctx context.Context, row bulk.Name, person directory.Person, a *wire.Account) (letter, error) {
 	to, err := d.findRecipient(ctx, row, person, a)
 	l, moved := d.savedLetter(a.Account, to.address)
-	l.login, l.language = to.login, to.language
+	l.login, l.name, l.language = to.login, to.name, to.language
 	switch {
 	case err != nil || l.Invitation.IsZero() || !l.ExpiresAt.IsZero():
 		return letter{recipient: to}, err

@@ -18,7 +18,7 @@ import (
 // Letter is an invitation or a reminder that is due. Each has a new link, because the cluster keeps no token.
 type Letter struct {
 	Account, Login, Address string
-	Language                string
+	Name, Language          string
 	Number                  int // 1: the invitation
 }
 
@@ -49,7 +49,10 @@ func (b *planner) planLetter(p *directory.Person, a *wire.AccountRow) {
 	case mail.CheckAddress(p.Address) != nil, b.now.Sub(state.MailFailedAt) < retryAfter:
 		b.Uninvited = append(b.Uninvited, p.Login)
 	default:
-		b.Letters = append(b.Letters, Letter{Account: a.Account, Login: p.Login, Address: p.Address, Language: p.Language, Number: state.Mails + 1})
+		b.Letters = append(b.Letters, Letter{
+			Account: a.Account, Login: p.Login, Address: p.Address, Name: p.DisplayName, Language: p.Language,
+			Number: state.Mails + 1,
+		})
 	}
 }
 
@@ -121,7 +124,7 @@ func (s *Synchroniser) composeMail(ctx context.Context, letter Letter, issued *w
 		compose = s.Sender.ReminderMail
 	}
 
-	to := letters.Addressee{Login: letter.Login, Language: letter.Language}
+	to := letters.Addressee{Login: letter.Login, Name: letter.Name, Language: letter.Language}
 	gate := access.Gate{Cluster: s.Cluster, Directory: s.Directory}
 	to.Outlook = gate.ReadOutlook(ctx, s.Sender.Gateways, letter.Account)
 	for _, warning := range to.Outlook.ListWarnings() {

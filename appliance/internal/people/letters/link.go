@@ -27,6 +27,14 @@ func (l Link) Invitation(portal string) string { return l.pageURL(portal, "invit
 // Veto is the link that stops a reset, a removal or a recovery.
 func (l Link) Veto(portal string) string { return l.pageURL(portal, "veto") }
 
+// VetoOf is Veto with the kind of event that the link stops, so that its page can say so. The event has no other effect.
+func (l Link) VetoOf(portal, event string) string {
+	if event == "" {
+		return l.Veto(portal)
+	}
+	return strings.Replace(l.Veto(portal), "&token=", "&event="+url.QueryEscape(event)+"&token=", 1)
+}
+
 // ProtectionOffPage is the path of the page behind [Link.ProtectionOff], without its slash.
 const ProtectionOffPage = "protection-off"
 

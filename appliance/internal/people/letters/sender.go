@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/mail"
+	"strongroom.internal/appliance/internal/people/naming"
 	"strongroom.internal/appliance/internal/people/texts"
 )
 
@@ -64,6 +66,7 @@ func (s Sender) ChooseLanguage(preferenceLists ...string) texts.Language {
 // Addressee is the person whom a mail is about.
 type Addressee struct {
 	Login    string
+	Name     string // for the greeting; may be empty
 	Language string // as the directory has it; empty: the default
 
 	Outlook access.Outlook // for an invitation, and the mail after an enrolment
@@ -72,30 +75,42 @@ type Addressee struct {
 // ComposeMail frames the paragraphs of a mail. It quotes the login, so that it can't pass for more of our text.
 func (s Sender) ComposeMail(to Addressee, subjectID string, paragraphs ...string) mail.Message {
 	l := s.ChooseLanguage(to.Language)
+	opening := []string{greet(to, l), l.Text("mail.about", "name", strconv.Quote(to.Login))}
 	return mail.Message{
 		Subject: l.Text("mail.subject", "subject", l.Text(subjectID)),
-		Body:    l.Text("mail.about", "name", strconv.Quote(to.Login)) + "\n\n" + strings.Join(paragraphs, "\n\n") + "\n\n" + l.Text("mail.help") + "\n",
+		Body:    strings.Join(slices.Concat(opening, paragraphs, []string{l.Text("mail.help")}), "\n\n") + "\n",
 	}
+}
+
+// greet leaves out a name that could become a link: some directories let users choose their own.
+func greet(to Addressee, l texts.Language) string {
+	if to.Name == to.Login || naming.QuoteForMail(to.Name) == "" {
+		return l.Text("mail.greeting.no-name")
+	}
+	return l.Text("mail.greeting", "name", to.Name)
 }
 
 // InvitationMail is the mail with an invitation's link, without a recipient. That of a reset has no known expiry.
 func (s Sender) InvitationMail(link Link, to Addressee, expires time.Time) mail.Message {
-	l := s.ChooseLanguage(to.Language)
-	why, until := l.Text("mail.invitation.body"), l.Text("mail.invitation.until", "time", expires)
-	if expires.IsZero() {
-		why, until = l.Text("mail.invitation.after-reset"), l.Text("mail.invitation.for-a-week")
-	}
-
-	paragraphs := append([]string{why, link.Invitation(s.URL), until}, DescribeBeforeEnrolment(l, to.Outlook)...)
-	m := s.ComposeMail(to, "mail.invitation.subject", paragraphs...)
+	m := s.ComposeMail(to, "mail.invitation.subject", s.describeInvitation(link, to, expires)...)
 	m.Key, m.Bulk = link.Invitation(s.URL), true
 	return m
 }
 
 // ReminderMail is InvitationMail for somebody who has had one, whose link no longer works.
 func (s Sender) ReminderMail(link Link, to Addressee, expires time.Time) mail.Message {
-	l, m := s.ChooseLanguage(to.Language), s.InvitationMail(link, to, expires)
-	m.Subject = l.Text("mail.subject", "subject", l.Text("mail.reminder.subject"))
-	m.Body = l.Text("mail.reminder.body") + "\n\n" + m.Body
+	reminder := s.ChooseLanguage(to.Language).Text("mail.reminder.body")
+	m := s.ComposeMail(to, "mail.reminder.subject", append([]string{reminder}, s.describeInvitation(link, to, expires)...)...)
+	m.Key, m.Bulk = link.Invitation(s.URL), true
 	return m
+}
+
+func (s Sender) describeInvitation(link Link, to Addressee, expires time.Time) (paragraphs []string) {
+	l := s.ChooseLanguage(to.Language)
+	why, until := l.Text("mail.invitation.body"), l.Text("mail.invitation.until", "time", expires)
+	if expires.IsZero() {
+		why, until = l.Text("mail.invitation.after-reset"), l.Text("mail.invitation.for-a-week")
+	}
+
+	return append([]string{why, link.Invitation(s.URL), until}, DescribeBeforeEnrolment(l, to.Outlook)...)
 }

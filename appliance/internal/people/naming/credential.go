@@ -48,6 +48,12 @@ func (k Credential) CountCodesLeft() int {
 	return *k.CodesLeft
 }
 
+// CanBeRenamed reports whether the owner can give the credential another name.
+func (k Credential) CanBeRenamed() bool {
+	hasName := k.Authenticator != nil || k.Device != nil || k.Phone != nil || k.Passkey != nil
+	return hasName && k.State == wire.StateActive
+}
+
 // ListCredentials names an account's credentials, and returns the oldest first. It numbers equal titles by age, because the
 // cluster's order changes with a report, and two phones would then swap their names. The login is the owner's.
 func ListCredentials(a *wire.Account, login string, l texts.Language) []Credential {
@@ -86,6 +92,8 @@ func chooseTitle(k wire.Credential, l texts.Language) string {
 	switch {
 	case k.Kind == wire.KindBackupCodes:
 		return l.Text("account.backup-codes.title")
+	case k.Kind == wire.KindBrowser && k.Name != "":
+		return TranslateBrowser(k.Name, l)
 	case k.Name != "" && k.Phone != nil:
 		return k.Name + ", " + k.Phone.Masked
 	case k.Name != "":

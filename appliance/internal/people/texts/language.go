@@ -1,6 +1,7 @@
 package texts
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -17,6 +18,7 @@ type Language struct {
 
 	layers        []layer // its own texts, and then those to which it falls back
 	company, help string
+	zone          *time.Location // nil: that of the machine
 }
 
 // layer is a file with the tag whose plural rules it follows.
@@ -44,6 +46,12 @@ var (
 func (l Language) ForCompany(company, help string) Language {
 	l.company, l.help = company, help
 	l.help = l.Text("help")
+	return l
+}
+
+// InZone returns the language with the reader's time zone. Nil stands for the zone of the machine.
+func (l Language) InZone(zone *time.Location) Language {
+	l.zone = zone
 	return l
 }
 
@@ -131,13 +139,14 @@ func (l Language) fill(text string, values map[string]any) string {
 	})
 }
 
-// FormatValue writes a value as a placeholder shows it. A time is in the zone of the machine.
+// FormatValue writes a value as a placeholder shows it. A time is in the zone of InZone.
 func (l Language) FormatValue(value any) string {
 	switch value := value.(type) {
 	case time.Time:
-		return l.FormatTime("format.moment", value.Local())
+		return l.FormatTime("format.moment", value.In(cmp.Or(l.zone, time.Local)))
 	case Day:
-		return l.FormatTime("format.day", time.Time(value))
+		day := time.Time(value)
+		return l.FormatTime("format.day", day.In(cmp.Or(l.zone, day.Location())))
 	}
 	return fmt.Sprint(value)
 }

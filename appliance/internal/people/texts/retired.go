@@ -12,4 +12,5 @@ var retiredIDs = strings.Fields(`
 	account.passkeys.title
 	account.phones.title
 	account.row.change
+	step.use-phone-or-backup
 `)

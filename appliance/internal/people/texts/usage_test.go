@@ -31,7 +31,7 @@ var (
 	quotedPattern   = regexp.MustCompile(`"([^"]*)"`)
 	actionPattern   = regexp.MustCompile(`(?s)\{\{.*?\}\}`)
 	textCallPattern = regexp.MustCompile(`\b(?:t|split) "([^"]+)"([^}]*)`)
-	markupPattern   = regexp.MustCompile(`(?s)<script.*?</script>|<[^>]*>`)
+	markupPattern   = regexp.MustCompile(`(?s)<script.*?</script>|<[^>]*>| aria-(?:invalid|describedby)="[^"]*"`)
 	labelPattern    = regexp.MustCompile(`\b(?:title|alt|aria-label|placeholder)="([^"]*)"`)
 	wordPattern     = regexp.MustCompile(`[A-Za-z]{2,}`)
 	// A script's id ends where its template literal has a value.
@@ -68,7 +68,7 @@ func readScripts(t *testing.T) map[string]string {
 
 // findMentionsInGo leaves out what is for operators and programs: the log, errors, and the descriptions of OpenID Connect.
 func findMentionsInGo(t *testing.T) (mentions []mention) {
-	for name, source := range readSources(t, "*.go", "../letters/*.go", "../naming/credential.go",
+	for name, source := range readSources(t, "*.go", "../letters/*.go", "../naming/credential.go", "../naming/signin.go",
 		"../../portal/*.go", "../../portal/deviceapp/*.go",
 		"../../portal/push/notification.go", "../../connect/sms/language.go") {
 		file, err := parser.ParseFile(token.NewFileSet(), name, source, 0)
@@ -136,7 +136,7 @@ func listTextsOf(literal string) (ids []string) {
 func TestEachTextThatIsNamedExistsAndGetsItsValues(t *testing.T) {
 	for _, m := range append(findMentionsInGo(t), findMentionsInTemplates(t)...) {
 		group, _, _ := strings.Cut(m.literal, ".")
-		isFileName := slices.Contains([]string{".js", ".json", ".webmanifest"}, filepath.Ext(m.literal))
+		isFileName := slices.Contains([]string{".css", ".js", ".json", ".webmanifest"}, filepath.Ext(m.literal))
 		if !m.isID && (!idPattern.MatchString(m.literal) || isFileName || len(listTextsOf(group+".")) == 0) {
 			continue
 		}

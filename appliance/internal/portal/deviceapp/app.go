@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/appliance/internal/portal/push"
 )
@@ -26,8 +27,10 @@ type Settings struct {
 type Config struct {
 	Settings
 	Company, Help     string
+	Brand             brand.Brand
 	Texts             *texts.Catalog // nil: the built-in languages
 	IsHTTPS           bool
+	HasGateways       bool // users may have to type a code into a VPN's field for the password
 	CanSignIn         bool // the portal has "My account"
 	CanResetPassword  bool // the portal can set passwords in the directory
 	CanChangePassword bool // the portal has a form for people who know their old password

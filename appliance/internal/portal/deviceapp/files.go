@@ -36,9 +36,10 @@ var mediaTypes = map[string]string{
 }
 
 const (
-	startPage = "index.html"
-	worker    = "worker.js"
-	textsFile = "texts.json"
+	startPage    = "index.html"
+	worker       = "worker.js"
+	textsFile    = "texts.json"
+	manifestFile = "app.webmanifest"
 	// releasePlaceholder in the worker is replaced with a hash of all other files. So browsers see each new file or setting.
 	releasePlaceholder = "{release}"
 )
@@ -47,13 +48,14 @@ var bordersLine = regexp.MustCompile(`(?m)^<path id="borders".*\n`)
 
 // buildFiles returns all that the app loads in the default language, by name.
 func (c Config) buildFiles() map[string][]byte {
-	files := map[string][]byte{"settings.json": c.encodeSettings(), "app.webmanifest": c.encodeManifest()}
+	files := map[string][]byte{"settings.json": c.encodeSettings(), manifestFile: c.encodeManifest(Path)}
 	_ = fs.WalkDir(static, "static", func(name string, _ fs.DirEntry, _ error) error { // embedded files can be read
 		if content, isFolder := static.ReadFile(name); isFolder == nil {
 			files[strings.TrimPrefix(name, "static/")] = content
 		}
 		return nil
 	})
+	files["app.css"] = append(files["app.css"], c.Brand.Style()...)
 	if c.HideBorders {
 		files["map.svg"] = bordersLine.ReplaceAll(files["map.svg"], nil)
 	}
@@ -87,17 +89,18 @@ func (c Config) encodeSettings() []byte {
 	settings := map[string]any{"company": c.Company, "help": c.Help, "require_lock": c.RequireLock, "can_sign_in": c.CanSignIn}
 	settings["can_reset_password"] = c.CanResetPassword
 	settings["can_change_password"] = c.CanChangePassword
+	settings["has_gateways"] = c.HasGateways
+	settings["has_logo"] = c.Brand.HasLogo()
 	if c.Push != nil {
 		settings["push_key"] = c.Push.PublicKey()
 	}
 	return encodeJSON(settings)
 }
 
-// encodeManifest returns the web app manifest.
-// Its scope is the whole portal, so that password pages stay inside the installed app.
-func (c Config) encodeManifest() []byte {
+// encodeManifest returns the web app manifest. Its id never changes, so an installed app stays the same app.
+func (c Config) encodeManifest(scope string) []byte {
 	return encodeJSON(map[string]any{
-		"id": Path, "start_url": Path, "scope": "/", "name": c.Company, "display": "standalone",
+		"id": Path, "start_url": Path, "scope": scope, "name": c.Company, "display": "standalone",
 		"background_color": "#f2f2f7", "theme_color": "#f2f2f7",
 		"icons": []map[string]string{
 			{"src": "icon-192.png", "sizes": "192x192", "type": "image/png"},
@@ -122,8 +125,33 @@ func (app *App) addFileRoutes() {
 		if name == startPage || name == textsFile {
 			handler = app.newTranslatedFileHandler(name)
 		}
+		if name == manifestFile {
+			handler = app.newManifestHandler()
+		}
 		app.mux.Handle("GET "+Path+route, handler)
 	}
+}
+
+// newManifestHandler serves the manifest with the scope that suits the browser.
+//
+// Android opens each link within the scope in the installed app, so that must not include single sign-on. An app on
+// Apple's systems shares no storage with Safari, so there the password pages have to stay inside it.
+func (app *App) newManifestHandler() http.HandlerFunc {
+	media := mediaTypes[path.Ext(manifestFile)]
+	onlyApp, wholePortal := newFileHandler(media, app.encodeManifest(Path)), newFileHandler(media, app.encodeManifest("/"))
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Add("Vary", "User-Agent")
+		if isAppleWebKit(r.UserAgent()) {
+			wholePortal(w, r)
+			return
+		}
+		onlyApp(w, r)
+	}
+}
+
+// isAppleWebKit reports whether a browser is Safari, or any browser on iOS. An iPad claims to be a Mac.
+func isAppleWebKit(userAgent string) bool {
+	return strings.Contains(userAgent, "Mac OS X") && !strings.Contains(userAgent, "Chrome/")
 }
 
 // newTranslatedFileHandler serves a file in the browser's language.

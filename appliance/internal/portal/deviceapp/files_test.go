@@ -87,3 +87,20 @@ func TestEachNamedTextExists(t *testing.T) {
 		}
 	}
 }
+
+func TestScopeIncludesSingleSignOnOnlyOnApplesSystems(t *testing.T) {
+	app := New(Config{Company: "ACME"})
+	for agent, want := range map[string]string{
+		"Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 Chrome/140.0.0.0 Mobile Safari/537.36":       Path,
+		"Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 Chrome/140.0.0.0 Safari/537.36":                 Path,
+		"Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/537.36 Chrome/140.0.0.0 Safari/537.36": Path,
+		"Mozilla/5.0 (iPhone; CPU iPhone OS 18_5 like Mac OS X) AppleWebKit/605.1.15 CriOS/140.0":           "/",
+		"Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 Version/18.5 Safari/605.1.15": "/",
+	} {
+		var manifest struct{ ID, Scope string }
+		err := json.Unmarshal(getFile(app, manifestFile, http.Header{"User-Agent": {agent}}).Body.Bytes(), &manifest)
+		if err != nil || manifest.Scope != want || manifest.ID != "/key/" {
+			t.Errorf("%s gets %+v, %v; want the scope %s, and the id of installed apps", agent, manifest, err, want)
+		}
+	}
+}

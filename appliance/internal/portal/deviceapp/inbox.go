@@ -96,6 +96,14 @@ func describeState(account *wire.Account, device *wire.Credential) string {
 	return wire.StateActive
 }
 
+// translateNames puts the stored names of services and browsers into the reader's language.
+func (box *inbox) translateNames(l texts.Language) {
+	for i := range box.Requests {
+		r := &box.Requests[i]
+		r.Service, r.Browser = naming.TranslateService(r.Service, l), naming.TranslateBrowser(r.Browser, l)
+	}
+}
+
 func newRequest(signIn wire.SignIn) request {
 	r := request{
 		ID: signIn.ID, Nonce: signIn.Nonce, Purpose: signIn.Purpose, Service: signIn.Service, Place: signIn.Place,

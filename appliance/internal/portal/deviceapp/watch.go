@@ -90,6 +90,7 @@ func (app *App) awaitInbox(w http.ResponseWriter, r *http.Request) (inboxAnswer,
 			if box, current, err = app.fetchInbox(r.Context(), device); err != nil {
 				return inboxAnswer{}, err
 			} else if box.Version != call.Seen {
+				box.translateNames(app.Texts.Choose(r.Header.Get("Accept-Language")).ForCompany(app.Company, app.Help))
 				return inboxAnswer{Inbox: &box}, nil
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/naming"
 	"strongroom.internal/appliance/internal/people/texts"
 )
 
@@ -29,7 +30,7 @@ func isWorthRinging(n wire.Notice) bool {
 // which Safari shows without a script.
 func composeNotification(n wire.Notice, l texts.Language, appURL string) []byte {
 	shown := notification{Title: l.Text("push.sign-in.title"), Body: l.Text("push.sign-in.body"), Navigate: appURL, Tag: "sign-in", Lang: l.Tag}
-	details := describeSignIn(n.Data)
+	details := describeSignIn(n.Data, l)
 	if n.Type != wire.NoticeSignInBegun {
 		shown.Title, shown.Body, shown.Tag, details = l.Text("push.recovery.title"), l.Text("push.recovery.body"), "recovery", ""
 	}
@@ -57,10 +58,10 @@ func cutLetters(text string, most int) string {
 }
 
 // describeSignIn lists what is known of the service, the browser and the place.
-func describeSignIn(data wire.NoticeData) string {
-	details := []string{data.Service}
+func describeSignIn(data wire.NoticeData, l texts.Language) string {
+	details := []string{naming.TranslateService(data.Service, l)}
 	if data.Device != nil && data.Device.Name != data.Service {
-		details = append(details, data.Device.Name)
+		details = append(details, naming.TranslateBrowser(data.Device.Name, l))
 	}
 	if data.Place != nil {
 		details = append(details, data.Place.Label)

@@ -2,6 +2,10 @@
 (() => {
   if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // see keepPage
 
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions(); // see readZone
+  const secure = location.protocol === "https:" ? "; secure" : "";
+  document.cookie = `${document.body.dataset.zoneCookie}=${timeZone}; path=/; samesite=lax${secure}`;
+
   const wayBack = document.querySelector("#way-back");
   if (history.length > 1) wayBack?.removeAttribute("hidden");
   wayBack?.querySelector("button")?.addEventListener("click", () => history.back());
@@ -54,21 +58,35 @@
   };
   if (document.querySelector("#awaits-redirect")) awaitRedirect();
 
+  /** Says what the link of a veto stops. */
+  const showVetoEvent = () => {
+    const field = document.querySelector("#event");
+    if (!(field instanceof HTMLInputElement)) return;
+    field.value = new URLSearchParams(location.hash.slice(1)).get("event") ?? "";
+
+    for (const lead of document.querySelectorAll("[data-event]")) {
+      lead.toggleAttribute("hidden", lead.getAttribute("data-event") !== field.value);
+    }
+    const isKnown = document.querySelector("[data-event]:not([hidden])") !== null;
+    document.querySelector("#any-event")?.toggleAttribute("hidden", isKnown);
+  };
+
   const link = document.querySelector("#link");
   const readLink = () => {
     if (link instanceof HTMLInputElement && link.parentElement && location.hash.includes("token=")) {
       link.value = location.href;
       link.parentElement.hidden = true;
       document.querySelector("#texted, #without-link")?.remove();
+      showVetoEvent();
       showInvitationState(link);
     }
   };
   readLink();
   addEventListener("hashchange", readLink);
 
-  const code = document.querySelector("#code");
-  if (code instanceof HTMLInputElement) {
-    const sixthDigitHint = document.querySelector("#sixth-digit");
+  /** Tidies what is typed into the six boxes, and sends it if the field's hint says so. @param {HTMLInputElement} code */
+  const watchDigits = (code) => {
+    const sixthDigitHint = document.getElementById(`${code.id}-hint`);
     sixthDigitHint?.removeAttribute("hidden");
     code.addEventListener("input", () => {
       const plain = code.value.normalize("NFKC").replace(/[\s-]/g, "");
@@ -76,13 +94,63 @@
       code.parentElement?.classList.toggle("long", code.value.length > 6);
       if (sixthDigitHint && /^\d{6}$/.test(code.value)) code.form?.requestSubmit();
     });
-    if (!document.querySelector(".qr")) code.focus();
+  };
+  for (const code of document.querySelectorAll(".six input")) {
+    if (code instanceof HTMLInputElement) watchDigits(code);
   }
 
-  // A page has one such box, which holds for all its forms.
-  const trust = document.querySelector("[name=trust]");
+  /** Focuses the field of the way that is shown, or its button. */
+  const focusWay = () => {
+    const way = document.querySelector(".way:not([hidden])");
+    const control = way?.querySelector("#allow-here.main, .six input, #backup, .main");
+    if (control instanceof HTMLElement) control.focus();
+  };
+
+  /** Shows another way to sign in. It asks the portal nothing. @param {string} name */
+  const showWay = (name) => {
+    const formerHeading = document.querySelector(".way:not([hidden]) h1")?.textContent ?? "";
+    for (const way of document.querySelectorAll(".way")) way.toggleAttribute("hidden", way.id !== `way-${name}`);
+    for (const choice of document.querySelectorAll("[data-way]")) {
+      choice.toggleAttribute("hidden", choice.getAttribute("data-way") === name);
+    }
+
+    const heading = document.querySelector(".way:not([hidden]) h1")?.textContent ?? "";
+    document.title = document.title.replace(formerHeading, () => heading);
+    scrollTo(0, 0);
+    focusWay();
+  };
+  for (const choice of document.querySelectorAll("[data-way]")) {
+    choice.addEventListener("click", (event) => {
+      event.preventDefault(); // Back must leave the page, not the way
+      showWay(choice.getAttribute("data-way") ?? "");
+    });
+  }
+
+  /** Focuses the field of an error, or else the error, and brings both into view even at a high zoom. */
+  const focusError = () => {
+    const error = document.querySelector("#said.bad");
+    if (!(error instanceof HTMLElement)) return;
+    const field = document.querySelector("[aria-describedby~=said]");
+    const focused = field instanceof HTMLElement ? field : error;
+
+    error.tabIndex = -1;
+    focused.focus({ preventScroll: true });
+    (focused.closest(".six") ?? focused).scrollIntoView({ block: "nearest" });
+    error.scrollIntoView({ block: "nearest" });
+  };
+
+  if (document.querySelector(".way")) focusWay();
+  else if (!document.querySelector(".qr")) document.getElementById("code")?.focus();
+  focusError();
+
+  // Each way has a box for trusting the browser. They are one choice, which applies to all forms of the page.
+  const trustBoxes = [...document.querySelectorAll("input")].filter((input) => input.name === "trust");
+  for (const box of trustBoxes) {
+    box.addEventListener("change", () => trustBoxes.forEach((other) => (other.checked = box.checked)));
+  }
   addEventListener("formdata", (event) => {
-    if (event instanceof FormDataEvent && trust instanceof HTMLInputElement && trust.checked) event.formData.set("trust", "yes");
+    const isTrusted = trustBoxes.some((box) => box.checked);
+    if (event instanceof FormDataEvent && isTrusted) event.formData.set("trust", "yes");
   });
 
   const printButton = document.querySelector("#print");

@@ -32,7 +32,7 @@ type Browser struct {
 	T        *testing.T
 	Ctx      context.Context
 	Language string
-	// Inspect is called for each screen, light and dark; nil: nothing is.
+	// Inspect is called for each screen: light, dark and with forced colours; nil: nothing is.
 	Inspect func(w Window, screen string)
 	// ExpectedError is a part of the messages in the console that a test provokes; empty: there are none.
 	ExpectedError string
@@ -185,10 +185,8 @@ func (w Window) See(screen, text string) {
 	if folder == "" && w.Inspect == nil {
 		return
 	}
-	for _, scheme := range []string{"dark", "light"} {
-		w.Run(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{
-			{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
-		}))
+	for _, scheme := range []string{"forced", "dark", "light"} {
+		w.emulateScheme(scheme)
 		if folder != "" {
 			var picture []byte
 			w.Run(chromedp.FullScreenshot(&picture, 100))
@@ -197,5 +195,29 @@ func (w Window) See(screen, text string) {
 		if w.Inspect != nil {
 			w.Inspect(w, screen+", "+scheme)
 		}
+	}
+}
+
+// emulateScheme takes light, dark, or forced for a dark scheme with forced colours.
+func (w Window) emulateScheme(scheme string) {
+	w.T.Helper()
+	forced := "none"
+	if scheme == "forced" {
+		scheme, forced = "dark", "active"
+	}
+	w.Run(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{
+		{Name: "prefers-color-scheme", Value: scheme},
+		{Name: "forced-colors", Value: forced},
+		{Name: "prefers-reduced-motion", Value: "reduce"},
+	}))
+}
+
+// KeepViewport keeps a picture of what is in view, if STRONGROOM_SCREENSHOTS names a folder.
+func (w Window) KeepViewport(screen string) {
+	w.T.Helper()
+	if folder := os.Getenv("STRONGROOM_SCREENSHOTS"); folder != "" {
+		var picture []byte
+		w.Run(chromedp.CaptureScreenshot(&picture))
+		rig.Write(w.T, filepath.Join(folder, screen+".png"), string(picture))
 	}
 }

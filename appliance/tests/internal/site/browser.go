@@ -107,6 +107,7 @@ func (b *Browser) sendRequest(request *http.Request) *Page {
 	}
 	if strings.HasPrefix(request.URL.String(), b.Site.PortalURL+"/") {
 		shown.checkWayOn()
+		shown.checkErrorPlace()
 		shown.checkLanguage()
 	}
 	return shown
@@ -136,13 +137,17 @@ func (p *Page) Reload() *Page {
 // Name is that of the page's template, such as password, step, account, enrol or note.
 func (p *Page) Name() string { return FindGroup(pageNamePattern, p.HTML) }
 
-// content is the markup of the element main; empty if there is none.
+// hiddenPattern matches the ways to sign in that aren't chosen, and other parts that only a script shows.
+var hiddenPattern = regexp.MustCompile(
+	`(?s)<section [^>]* hidden>.*?</section>|<li [^>]* hidden>.*?</li>|<p [^>]*data-event[^>]* hidden>.*?</p>`)
+
+// content is the markup of the element main, without its hidden parts; empty if there is none.
 func (p *Page) content() string {
 	start, end := strings.Index(p.HTML, "<main"), strings.LastIndex(p.HTML, "</main>")
 	if start < 0 || end < start {
 		return ""
 	}
-	return p.HTML[start:end]
+	return hiddenPattern.ReplaceAllString(p.HTML[start:end], "")
 }
 
 // Text is what the person reads, in one line.

@@ -33,3 +33,22 @@ func (p *Page) checkWayOn() {
 		t.Errorf("a link is broken on %v", p)
 	}
 }
+
+var (
+	invalidFieldPattern = regexp.MustCompile(`<input\b[^>]*aria-invalid="true"[^>]*>`)
+	errorAtFieldPattern = regexp.MustCompile(
+		`(?s)id="said".*?</(?:p|div)>\s*(?:<div class="six">|<p class="beside">\s*)?<input\b[^>]*aria-describedby="said`)
+)
+
+// checkErrorPlace fails the test for a page that has its message twice, or a field that is marked as invalid without
+// the message directly above it.
+func (p *Page) checkErrorPlace() {
+	t := p.Browser.Site.T
+	t.Helper()
+	switch content := p.content(); {
+	case strings.Count(p.HTML, `id="said"`) > 1:
+		t.Errorf("the message is twice on %v", p)
+	case invalidFieldPattern.MatchString(content) && !errorAtFieldPattern.MatchString(content):
+		t.Errorf("the error isn't at its field on %v", p)
+	}
+}

@@ -28,11 +28,10 @@ async function start() {
   button.addEventListener("click", allowAndSend);
   addEventListener("pageshow", () => (button.disabled = false));
   form.hidden = false;
-  if (document.querySelector("#use-passkey")) return;
-  document.querySelector("#enter")?.classList.remove("main");
+  document.querySelector("#way-code .main")?.classList.remove("main");
   document.querySelector("#how")?.remove();
   button.classList.add("main");
-  button.focus();
+  if (!document.querySelector("#said.bad")) button.focus();
 }
 
 start().catch(() => {}); // without its storage, the page asks for a code as usual

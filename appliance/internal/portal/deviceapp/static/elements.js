@@ -1,6 +1,8 @@
 // The parts of which screens and dialogs are made. Texts go in as text nodes, never as markup.
 
 import { createIcon } from "./icons.js";
+import { Problem } from "./problem.js";
+import { settings } from "./settings.js";
 import { explainError, text } from "./texts.js";
 
 /** @import { IconName } from "./icons.js" */
@@ -26,17 +28,43 @@ export function create(tag, attributes = {}, ...children) {
   return node;
 }
 
+/** The ids of the fields that cause problems, by the kinds of those. @type {Record<string, string>} */
+const fieldsOfProblems = { name: "name", link: "link", "passwords-differ": "password-again", explained: "password" };
+
+/** Shows a failure above its field and focuses that, or else above a place. @param {unknown} error @param {Element | null} place */
+function showProblem(error, place) {
+  const problem = createProblem(error);
+  const field = error instanceof Problem ? document.getElementById(fieldsOfProblems[error.kind] ?? "") : null;
+  (field?.closest(".rows") ?? place)?.before(problem);
+
+  if (field) {
+    problem.id = "problem";
+    field.setAttribute("aria-invalid", "true");
+    field.setAttribute("aria-describedby", problem.id);
+    field.focus();
+  }
+  problem.scrollIntoView({ block: "nearest" });
+}
+
+/** @param {Element | null} within */
+function clearProblem(within) {
+  within?.querySelector(".problem")?.remove();
+  const field = within?.querySelector("[aria-invalid]");
+  field?.removeAttribute("aria-invalid");
+  field?.removeAttribute("aria-describedby");
+}
+
 /** Runs a control's action unless another one of its group runs, and shows a failure above that group. @param {HTMLElement} control @param {Action} action */
 export async function runAction(control, action) {
   const group = control.closest(".actions, .rows") ?? control;
   if (group.classList.contains("busy")) return;
   group.classList.add("busy");
-  control.closest("dialog, main")?.querySelector(".problem")?.remove();
+  clearProblem(control.closest("dialog, main"));
   try {
     await action();
   } catch (error) {
     const place = group.isConnected ? group : document.querySelector("main .actions, main .rows"); // the screen may be drawn again
-    place?.before(createProblem(error));
+    showProblem(error, place);
   } finally {
     group.classList.remove("busy");
   }
@@ -73,6 +101,12 @@ export function createActions(...buttons) {
 export function createHero({ icon, tone, title }, ...paragraphs) {
   const emblem = create("span", { class: `emblem ${tone ?? ""}` }, createIcon(icon));
   return create("div", { class: "hero" }, emblem, create("h1", {}, title), ...paragraphs.map((paragraph) => create("p", {}, paragraph)));
+}
+
+/** The company's logo, or else its name. @param {...Child} below */
+export function createBrand(...below) {
+  const company = settings.has_logo ? create("img", { src: "/logo", alt: settings.company }) : create("strong", {}, settings.company);
+  return create("p", { class: "brand" }, company, ...below);
 }
 
 /** The top of a screen that leads back to the first one. @param {string} title */

@@ -52,6 +52,12 @@ export async function turnNotificationsOff() {
 export async function resendSubscription(key) {
   const state = getNotificationState();
   if (getDevice().wantsNotifications === undefined || (key && !isOutdated && !hasOtherLanguage)) return;
+
+  // iOS can report the permission "default" after a notification has opened the app, although pushes still arrive.
+  // So only a denial or the user's own choice erases the subscription.
+  const isUndecided = state === "off" && getDevice().wantsNotifications;
+  if (isUndecided) return;
+
   try {
     let subscription = state === "on" || state === "outdated" ? await subscribe() : null;
     const answer = await post("check-subscription", { token: getDevice().token, subscription, language: getLanguage() });

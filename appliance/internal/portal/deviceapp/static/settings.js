@@ -2,7 +2,7 @@
 
 /**
  * @type {{company: string, help: string, require_lock: boolean, can_sign_in: boolean, can_reset_password?: boolean,
- *   can_change_password?: boolean, push_key?: string}}
+ *   can_change_password?: boolean, push_key?: string, has_gateways?: boolean, has_logo?: boolean}}
  */
 export const settings = { company: "", help: "", require_lock: false, can_sign_in: false };
 

@@ -40,6 +40,7 @@ function showBackupCodes(codes) {
     dialog,
     { name: "backup-codes", title: text("backup.title") },
     create("p", {}, text("backup.body")),
+    Boolean(settings.has_gateways) && create("p", { class: "note" }, text("backup.comma")),
     create("ul", { id: "codes", class: "codes" }, ...codes.trim().split("\n").map((code) => create("li", {}, code))),
     createActions(
       createCopyButton({ id: "copy" }, text("copy"), () => codes),

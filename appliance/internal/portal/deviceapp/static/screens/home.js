@@ -1,7 +1,7 @@
 // The first screen of a trusted device: its open requests, and what needs attention.
 
 import { getDevice, unlockKey, updateDevice } from "../device.js";
-import { create, createButton, createCard, createHero, createNote, createRow, createRows } from "../elements.js";
+import { create, createBrand, createButton, createCard, createHero, createNote, createRow, createRows } from "../elements.js";
 import { getConnection, getInbox, getRequests, refreshInbox, renewToken } from "../inbox.js";
 import { getNotificationState, turnNotificationsOn } from "../notifications.js";
 import { isInstalled } from "../platform.js";
@@ -19,7 +19,7 @@ export function showHome() {
   const requests = getRequests();
   showScreen(
     "home",
-    create("p", { class: "brand" }, create("strong", {}, settings.company), create("bdi", {}, getDevice().login)),
+    createBrand(create("bdi", {}, getDevice().login)),
     createStatus(requests.length),
     createRecoveryCard(),
     requests.length > 0 && createRows(...requests.map(createRequestRow)),

@@ -2,7 +2,7 @@
 
 import { encodeBase64 } from "../bytes.js";
 import { createKeyStore, loadDevice, storeNewDevice } from "../device.js";
-import { create, createActions, createFieldRow, createForm, createHero, createNote, createRow, createRows, createSwitchRow } from "../elements.js";
+import { create, createActions, createBrand, createFieldRow, createForm, createHero, createNote, createRow, createRows, createSwitchRow } from "../elements.js";
 import { mayHaveLock } from "../lock.js";
 import { restartApp } from "../navigation.js";
 import { findModel, guessBrowser } from "../platform.js";
@@ -29,9 +29,34 @@ export function getLastInvitation() {
 }
 
 /** @param {SetupLink} link */
-export function showSetup({ login, ...proof }) {
-  if (proof.token) lastInvitation = location.hash;
+export async function showSetup({ login, ...proof }) {
+  const fragment = location.hash;
+  const isOver = await isInvitationOver(proof);
+  if (location.hash !== fragment) return; // another screen was chosen meanwhile
+  if (isOver) return showUsedInvitation();
+
+  if (proof.token) lastInvitation = fragment;
   return showSetupForm(login, (device) => post("enrol", { ...proof, device }));
+}
+
+/**
+ * Asks before anything is created. Otherwise, a used link would leave a useless passkey on the phone.
+ * @param {{account: string, token?: string}} invitation
+ * @returns {Promise<boolean>} false if the portal can't tell; the enrolment then finds out
+ */
+async function isInvitationOver({ account, token }) {
+  if (!token) return false;
+  const state = await post("check-invitation", { account, token }).catch(() => undefined);
+  return state?.over === true;
+}
+
+function showUsedInvitation() {
+  lastInvitation = "";
+  showScreen(
+    "invitation-over",
+    createHero({ icon: "warning", tone: "bad", title: text("setup.over") }, text("problem.invitation")),
+    createActions(create("a", { id: "back", class: "button main", href: "#" }, text("back"))),
+  );
 }
 
 /** @param {string} login */
@@ -75,6 +100,7 @@ export async function showSetupForm(login, register) {
 
   showScreen(
     "setup",
+    createBrand(),
     createHero({ icon: "phone", title: text("setup.title") }, text("setup.body", { login })),
     createForm(
       setUp,

@@ -1,7 +1,7 @@
 // The first screen of an app that isn't set up.
 
 import { getEnding } from "../device.js";
-import { create, createActions, createButton, createCard, createFieldRow, createForm, createHero, createNote, createRows } from "../elements.js";
+import { create, createActions, createBrand, createButton, createCard, createFieldRow, createForm, createHero, createNote, createRows } from "../elements.js";
 import { post } from "../portal.js";
 import { Problem } from "../problem.js";
 import { settings } from "../settings.js";
@@ -29,6 +29,7 @@ function drawWelcome(hadDevice) {
   const signInClass = invitation ? "button" : "button main";
   return showScreen(
     "welcome",
+    createBrand(),
     createHero({ icon: "lock", title: text("welcome.title") }, text("welcome.body")),
     createEndingCard(hadDevice),
     createActions(

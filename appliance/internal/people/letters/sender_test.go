@@ -1,0 +1,19 @@
+package letters
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestMailGreetsAndThenNamesTheCompany(t *testing.T) {
+	s := Sender{URL: "https://2fa.acme.example", Company: "ACME", Help: "Hal"}
+	for name, greeting := range map[string]string{
+		"Ann Example": "Hello Ann Example,", "": "Hello,", "ann": "Hello,", "see evil.example": "Hello,",
+	} {
+		body := s.ReminderMail(Link{}, Addressee{Login: "ann", Name: name}, time.Now()).Body
+		if !strings.HasPrefix(body, greeting+"\n\nACME is writing") {
+			t.Errorf("the mail to %q is:\n%s", name, body)
+		}
+	}
+}
