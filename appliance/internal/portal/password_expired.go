@@ -50,6 +50,7 @@ func (p *expiredPasswords) addRenewalRoutes() {
 	p.secondFactor.register(renewalPurpose, purpose{
 		describe:     p.describeRenewalStep,
 		offerInstead: p.waivers.offerEnrolment,
+		offerRetry:   p.singleSignOn.askForPasswordAgain,
 		onProved:     p.openRenewal,
 		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {
 			p.leaveRenewal(w, r, s.Carry, ssoPasswordPage{})

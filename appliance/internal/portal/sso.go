@@ -3,6 +3,7 @@ package portal
 import (
 	"net/http"
 	"slices"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
@@ -117,6 +118,19 @@ func (p *singleSignOn) askForSSOPassword(w http.ResponseWriter, r *http.Request,
 		return
 	}
 	p.showSSOPasswordPage(w, r, ssoPasswordPage{request: q, Name: q.LoginHint})
+}
+
+// askForPasswordAgain shows the password page after a step has expired, if its request is an ordinary client's and
+// still takes a password. Nothing that the step has proved is kept.
+func (p *singleSignOn) askForPasswordAgain(w http.ResponseWriter, r *http.Request, s stepRequest) (answered bool) {
+	q := requestOfStep(s)
+	if !q.AskPassword || time.Now().After(q.PasswordPageUntil()) {
+		return false
+	}
+
+	q.Person, q.Session = oidc.Person{Issued: q.Issued}, oidc.Session{}
+	p.showSSOPasswordPage(w, r, ssoPasswordPage{request: q, said: infoFlash("sso-password.expired"), Name: s.Name})
+	return true
 }
 
 // ssoPasswordPage is the template data of the password page for single sign-on.

@@ -50,6 +50,7 @@ func (p *promptFlow) addPromptRoutes() {
 	p.secondFactor.register(promptPurpose, purpose{
 		describe:     p.describePromptStep,
 		offerInstead: p.offerWaiver,
+		offerRetry:   p.singleSignOn.askForPasswordAgain,
 		reopen:       p.reopenPrompt,
 		onProved:     p.completePrompt,
 		onLeft: func(w http.ResponseWriter, r *http.Request, s stepRequest) {

@@ -147,8 +147,10 @@ func (p *waivers) handleOfferForm(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil && problemName(err) != "not-found":
 		p.admission.failStep(w, r, s, "reading an account", err)
-	case err != nil || a.Waiver == nil || a.Person == nil || a.Person.ID != s.Person.ID || time.Since(offer.Made) > waiverOfferLife:
+	case err != nil || a.Waiver == nil || a.Person == nil || a.Person.ID != s.Person.ID:
 		p.admission.refuse(w, r, s, http.StatusBadRequest, signInOverPage)
+	case time.Since(offer.Made) > waiverOfferLife:
+		p.admission.expire(w, r, s)
 	default:
 		if _, ok := p.admission.requireOwner(w, r, s, a); ok {
 			p.followChoice(w, r, offer, a)

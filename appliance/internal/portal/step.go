@@ -80,7 +80,7 @@ func (p *secondFactor) addStepRoutes() {
 		p.handleForm(path, func(w http.ResponseWriter, r *http.Request) {
 			var s step
 			if !p.unseal(p.bindToBrowser(w, r, "step"), r.PostForm.Get("flow"), &s) || !p.purposes.canComplete(s.stepRequest) {
-				p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
+				p.answerUnsealedStep(w, r)
 				return
 			}
 			next(w, r, s)

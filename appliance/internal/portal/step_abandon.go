@@ -23,7 +23,7 @@ func (p *secondFactor) abandon(
 	}
 
 	if time.Now().After(s.Until) || p.hasSignInEnded(r, s) {
-		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, signInOverPage)
+		p.admission.expire(w, r, s.stepRequest)
 		return stepRequest{}, false
 	}
 	if !mayLeave(s.stepRequest) {

@@ -66,7 +66,7 @@ func (p *secondFactor) redrawDeviceStep(w http.ResponseWriter, r *http.Request, 
 	case p.purposes.findTerms(s.stepRequest).page.endsAtHome && p.readCookie(r, sessionCookie) != "":
 		p.redirectHome(w, r, flash{})
 	case time.Since(d.Issued) > deviceStepLifetime:
-		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, signInOverPage)
+		p.admission.expire(w, r, s.stepRequest)
 	case p.readCookie(r, usedChallengeCookie) != d.Challenge:
 		p.renderPage(w, r, d.view(p.seal(p.bindToBrowser(w, r, "device step"), d.Issued.Add(wayBackLife), d)))
 	case p.openSignIns.resumeSignIn(w, r, &s) != nil:
@@ -91,7 +91,7 @@ func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) 
 		p.showCallError(w, r, "spending a device's challenge", err)
 		return
 	} else if !isOpen {
-		p.admission.refuse(w, r, d.Step.stepRequest, http.StatusBadRequest, signInOverPage)
+		p.admission.expire(w, r, d.Step.stepRequest)
 		return
 	}
 	p.setCookie(w, usedChallengeCookie, d.Challenge, deviceStepLifetime)

@@ -58,6 +58,9 @@ type purpose struct {
 	// onLeft answers a user who cancels a step, or goes back from one that was refused or has expired.
 	onLeft func(http.ResponseWriter, *http.Request, stepRequest)
 
+	// offerRetry may answer a user whose step has expired with the page of the first factor. It is optional.
+	offerRetry func(http.ResponseWriter, *http.Request, stepRequest) (answered bool)
+
 	// offerInstead may answer in the place of the step, for an account that exists and isn't suspended. It is optional.
 	// Neither the directory nor the access rules have been asked yet.
 	offerInstead func(http.ResponseWriter, *http.Request, stepRequest, *wire.Account) (answered bool)

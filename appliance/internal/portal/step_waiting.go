@@ -63,9 +63,12 @@ func (p *secondFactor) readSignInState(r *http.Request, awaited awaitedSignIn) s
 
 // showEndedStep says why a step's sign-in is over.
 func (p *secondFactor) showEndedStep(w http.ResponseWriter, r *http.Request, s step) {
-	page := signInOverPage
-	if p.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) == wire.SignInDenied {
-		page = signInDeniedPage
+	switch p.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
+	case wire.SignInDenied:
+		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, signInDeniedPage)
+	case wire.SignInExpired, signInForgotten:
+		p.admission.expire(w, r, s.stepRequest)
+	default:
+		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, signInOverPage)
 	}
-	p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, page)
 }

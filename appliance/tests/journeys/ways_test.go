@@ -77,6 +77,22 @@ func TestPasskeyPageSaysThatAPhoneWasAsked(t *testing.T) {
 	s.NewBrowser().EnterPassword("ann").RequireText("Use your passkey").RequireText(notice)
 }
 
+func TestExpiredSingleSignOnAsksForThePasswordAgain(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, site.Config{PortalTables: site.OrdinaryClientTables})
+	app, _ := s.EnrolApp(s.Invite("ann"))
+	browser := s.NewBrowser()
+	step := browser.Authorise(site.TicketsClient).EnterSSOPassword("ann")
+	s.Clock.Advance(site.SignInLife + time.Minute)
+
+	again := step.EnterCode(app.NextCode()).RequireName("sso-password").RequireText("That took too long")
+	if browser.HasSSOSession(site.TicketsClient) {
+		t.Error("the late code has begun a session")
+	}
+	again.Submit("/oidc/password", site.Fields{"user": "ann", "password": "wrong"}).RequireName("sso-password")
+	again.EnterSSOPassword("ann").EnterCode(app.NextCode()).RequireTokens(site.TicketsClient)
+}
+
 func TestDeniedSingleSignOnKeepsItsError(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{PortalTables: site.OrdinaryClientTables})
