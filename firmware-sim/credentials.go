@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 )
@@ -227,13 +228,24 @@ func (r *Rack) IssueClient(ctx context.Context, role, tenant, name string) (Cred
 	if role == Auditor {
 		issued.Dir = r.path(credentialsDir, role+"-"+name)
 	}
+	return r.ensureClient(ctx, issued, wire.ClientRequest{Role: role, Tenant: tenant, Name: name})
+}
+
+// IssueAuditorWithNames is IssueClient for an auditor who may see the account names of these tenants.
+func (r *Rack) IssueAuditorWithNames(ctx context.Context, name string, tenants ...string) (Credentials, error) {
+	issued := Credentials{r.path(credentialsDir, Auditor+"-"+name)}
+	return r.ensureClient(ctx, issued, wire.ClientRequest{Role: Auditor, Name: name, NamesOf: tenants})
+}
+
+// ensureClient admits a client, unless its folder has a key that is still good.
+func (r *Rack) ensureClient(ctx context.Context, issued Credentials, request wire.ClientRequest) (Credentials, error) {
 	r.issuing.Lock()
 	defer r.issuing.Unlock()
 	if issued.isCompleteAndFresh() {
 		return issued, nil
 	}
-	if err := r.admitNewClient(ctx, issued, wire.ClientRequest{Role: role, Tenant: tenant, Name: name}); err != nil {
-		return Credentials{}, fmt.Errorf("letting %s %s in: %w", role, name, err)
+	if err := r.admitNewClient(ctx, issued, request); err != nil {
+		return Credentials{}, fmt.Errorf("letting %s %s in: %w", request.Role, request.Name, err)
 	}
 	return issued, nil
 }

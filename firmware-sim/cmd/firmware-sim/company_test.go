@@ -32,9 +32,9 @@ type printedCompany struct {
 
 func (c *printedCompany) readLine(line string) {
 	for prefix, value := range map[string]*string{
-		"1. The app": &c.app, "2. Sign in": &c.portal, "The help desk": &c.desk, "- ann": &c.annsPassword, "- olga": &c.olgasPassword,
+		"1. The app": &c.app, "3. My account": &c.portal, "4. The help desk": &c.desk, "- ann": &c.annsPassword, "- olga": &c.olgasPassword,
 		"* olga": &c.olgasLink, "* otto": &c.ottosLink,
-		"The wiki": &c.wiki, "* hal": &c.halsLink, "- hal": &c.halsPassword,
+		"2. The wiki": &c.wiki, "* hal": &c.halsLink, "- hal": &c.halsPassword,
 	} {
 		if strings.HasPrefix(line, prefix) {
 			*value = line[strings.LastIndexByte(line, ' ')+1:]

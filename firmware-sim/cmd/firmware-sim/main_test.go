@@ -44,6 +44,7 @@ func TestDemoLinesWorkWhenPasted(t *testing.T) {
 		acme.signInAsAnn(t)
 		acme.makeOfficers(t)
 		acme.signInToWiki(t)
+		expectDrillAndNames(t, dir)
 		expectAgentsTextInOutput(t, dir, acme.output)
 		if page := get(ctx, t, address); !strings.Contains(page, "Make a person with a trusted phone") {
 			t.Errorf("the site at %s shows:\n%s", address, page)

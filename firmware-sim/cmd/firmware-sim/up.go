@@ -175,7 +175,10 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 			log.Error("stopping the demo's site", "error", err)
 		}
 	}
-	err = acme.PrintInstructions(ctx, &logins)
+	if err := d.backUpAndDrill(ctx); err != nil { // the demo works without, and the console says what is missing
+		log.Warn("the demo has no tested backup", "error", err)
+	}
+	err = errors.Join(acme.PrintInstructions(ctx, &logins), d.prepareAudit(ctx, &logins))
 	if err == nil {
 		err = errors.Join(tourGuide.save(rack.Dir(), tour.Bytes()), loginsGuide.save(rack.Dir(), logins.Bytes()))
 	}

@@ -3,9 +3,11 @@ package company
 import (
 	"context"
 	"crypto/rand"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"html/template"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,7 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// application is an ordinary OpenID client. Its only page shows the ID token that the portal's module has signed.
+// application is an ordinary OpenID client. Its only page greets the user, and shows their ID token.
 type application struct {
 	url, portalURL, secret string
 	web                    http.Client
@@ -28,6 +30,11 @@ const (
 	stateCookie    = "wiki-state"
 	softHSMLibrary = "/usr/lib/softhsm/libsofthsm2.so"
 )
+
+//go:embed wiki.html
+var wikiMarkup string
+
+var wikiPage = template.Must(template.New("wiki").Parse(wikiMarkup))
 
 const moduleTables = `
 [oidc]
@@ -71,7 +78,7 @@ func (c *Company) startApplication(ctx context.Context) (tables string, _ error)
 	a := &application{url: c.wikiURL, portalURL: c.portalURL, secret: secret, web: http.Client{Timeout: time.Minute}}
 	routes := http.NewServeMux()
 	routes.HandleFunc("GET /{$}", a.beginSignIn)
-	routes.HandleFunc("GET /callback", a.showToken)
+	routes.HandleFunc("GET /callback", a.showWiki)
 	server := &http.Server{Handler: routes, ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(listener) }()
 	c.stops = append(c.stops, func() { _ = server.Close() })
@@ -111,15 +118,15 @@ func (a *application) beginSignIn(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, a.portalURL+"/oidc/authorize?"+request.Encode(), http.StatusSeeOther)
 }
 
-func (a *application) showToken(w http.ResponseWriter, r *http.Request) {
+func (a *application) showWiki(w http.ResponseWriter, r *http.Request) {
 	claims, err := a.redeemCode(r)
 	if err != nil {
 		http.Error(w, fmt.Sprintf("You aren't signed in: %v. Begin again at %s/", err, a.url), http.StatusForbidden)
 		return
 	}
 	text, _ := json.MarshalIndent(claims, "", "  ") // they came as JSON
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	fmt.Fprintf(w, "You are signed in to the wiki. The portal has signed this ID token with its key in SoftHSM:\n\n%s\n", text)
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	_ = wikiPage.Execute(w, map[string]any{"Name": claims["name"], "PortalURL": a.portalURL, "Claims": string(text)})
 }
 
 // redeemCode returns the claims of a verified ID token.

@@ -23,7 +23,8 @@ import (
 	firmwaresim "strongroom.internal/firmware-sim"
 )
 
-const tenant = "acme"
+// Tenant is the company's tenant.
+const Tenant = "acme"
 
 // Company is a company that runs.
 type Company struct {
@@ -40,7 +41,7 @@ type Company struct {
 
 // Start runs the company on a rack that is up, as it was the last time. It writes text messages and mail to messages.
 func Start(ctx context.Context, rack *firmwaresim.Rack, messages io.Writer) (*Company, error) {
-	c := &Company{rack: rack, dir: filepath.Join(rack.Dir(), tenant)}
+	c := &Company{rack: rack, dir: filepath.Join(rack.Dir(), Tenant)}
 	if err := c.start(ctx, &messagePrinter{out: messages}); err != nil {
 		c.Close()
 		return nil, err
@@ -82,7 +83,7 @@ func (c *Company) start(ctx context.Context, printer *messagePrinter) error {
 	c.portalURL, c.deskURL = "http://localhost:"+port, "http://localhost:"+deskPort // passkeys can't be bound to an IP address
 	notices := wire.Webhook{URL: "http://127.0.0.1:" + port + "/notices", Secret: newWebhookSecret()}
 	if err := c.setUpTenant(ctx, map[string]wire.Webhook{"gateway": gateway, "frontend": notices}); err != nil {
-		return fmt.Errorf("setting up the tenant %s: %w", tenant, err)
+		return fmt.Errorf("setting up the tenant %s: %w", Tenant, err)
 	}
 	if err := c.writeFile("webhook.secret", notices.Secret.Reveal()); err != nil {
 		return err
@@ -115,14 +116,14 @@ func (c *Company) setUpTenant(ctx context.Context, webhooks map[string]wire.Webh
 		AllowWebReset: true, WebResetDays: 1,
 		Managed: true, OfficerOrigins: []string{c.deskURL},
 	}
-	if former, err := operator.GetTenant(ctx, tenant); err == nil {
+	if former, err := operator.GetTenant(ctx, Tenant); err == nil {
 		c.policy.Officers = former.Policy.Officers
 	}
-	if err := c.rack.Approved(ctx)(operator.PutPolicy(ctx, tenant, c.policy)); err != nil {
+	if err := c.rack.Approved(ctx)(operator.PutPolicy(ctx, Tenant, c.policy)); err != nil {
 		return err
 	}
 	for destination, webhook := range webhooks {
-		if err := c.rack.Approved(ctx)(operator.PutWebhook(ctx, tenant, destination, webhook)); err != nil {
+		if err := c.rack.Approved(ctx)(operator.PutWebhook(ctx, Tenant, destination, webhook)); err != nil {
 			return err
 		}
 	}
@@ -145,7 +146,7 @@ passkey_is_enough = true
 `
 
 func (c *Company) startPortal(ctx context.Context, address, tables string) error {
-	key, err := c.rack.IssueClient(ctx, firmwaresim.Frontend, tenant, "portal")
+	key, err := c.rack.IssueClient(ctx, firmwaresim.Frontend, Tenant, "portal")
 	if err != nil {
 		return err
 	}
@@ -192,7 +193,7 @@ func (c *Company) choosePort(file string) (string, error) {
 	return port, c.writeFile(file, port)
 }
 
-// PrintInstructions prints where to begin, the users' passwords, and what else to try.
+// PrintInstructions prints the users' passwords, and the first four steps of the tour.
 func (c *Company) PrintInstructions(ctx context.Context, w io.Writer) error {
 	first := people[0].login
 	invitation, err := c.inviteNewcomer(ctx, first)
@@ -200,15 +201,14 @@ func (c *Company) PrintInstructions(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("inviting %s: %w", first, err)
 	}
 
-	fmt.Fprintln(w, "Begin here: open these side by side, the second in a private window.")
-	fmt.Fprintf(w, "1. The app, as %s's phone: %s/key/%s\n", first, c.portalURL, invitation)
-	fmt.Fprintf(w, "2. Sign in as %s:          %s/\n", first, c.portalURL)
-	fmt.Fprintln(w, "Initial passwords (the other users enrol when they first sign in):")
+	fmt.Fprintln(w, "Begin here. These users have initial passwords, and enrol when they first sign in:")
 	for _, p := range people {
 		fmt.Fprintf(w, "- %-5s %s\n", p.login, c.passwords[p.login])
 	}
 
-	fmt.Fprintf(w, "\nThe wiki, for single sign-on: %s/\n", c.wikiURL)
+	fmt.Fprintf(w, "1. The app, as %s's phone (a real phone can't reach localhost): %s/key/%s\n", first, c.portalURL, invitation)
+	fmt.Fprintf(w, "2. The wiki, in a private window, as %s: %s/\n", first, c.wikiURL)
+	fmt.Fprintf(w, "3. My account, in the same window:        %s/\n", c.portalURL)
 	return c.printDeskInstructions(ctx, w)
 }
 

@@ -25,11 +25,11 @@ staff_group = "` + deskGroup + `"
 `
 
 func (c *Company) startDesk(ctx context.Context, address, tables string) error {
-	deskKey, err := c.rack.IssueClient(ctx, firmwaresim.Helpdesk, tenant, "desk")
+	deskKey, err := c.rack.IssueClient(ctx, firmwaresim.Helpdesk, Tenant, "desk")
 	if err != nil {
 		return err
 	}
-	verifierKey, err := c.rack.IssueClient(ctx, firmwaresim.Verifier, tenant, "desk")
+	verifierKey, err := c.rack.IssueClient(ctx, firmwaresim.Verifier, Tenant, "desk")
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (c *Company) startDesk(ctx context.Context, address, tables string) error {
 }
 
 func (c *Company) printDeskInstructions(ctx context.Context, w io.Writer) error {
-	fmt.Fprintf(w, "The help desk, once hal and the officers olga and otto have made a passkey with their links: %s/\n", c.deskURL)
+	fmt.Fprintf(w, "4. The help desk, once hal and the officers olga and otto have made a passkey with their links: %s/\n", c.deskURL)
 	for _, login := range deskStaff {
 		invitation, err := c.inviteNewcomer(ctx, login)
 		if err != nil {
@@ -49,8 +49,7 @@ func (c *Company) printDeskInstructions(ctx context.Context, w io.Writer) error 
 		}
 		fmt.Fprintf(w, "* %-5s %s\n", login, where)
 	}
-	_, err := fmt.Fprintln(w)
-	return err
+	return nil
 }
 
 // watchOfficers does what operators would do: it puts the officers' passkeys into the policy, as soon as each has one. Real operators
@@ -99,7 +98,7 @@ func (c *Company) updateOfficers(ctx context.Context) (hasChanged bool, _ error)
 		return true, err
 	}
 	defer operator.Close()
-	if err = c.rack.Approved(ctx)(operator.PutPolicy(ctx, tenant, policy)); err == nil {
+	if err = c.rack.Approved(ctx)(operator.PutPolicy(ctx, Tenant, policy)); err == nil {
 		c.policy = policy
 	}
 	return true, err
