@@ -366,16 +366,15 @@ func (e *eraser) findLaggingMember(index uint64) string {
 
 // snapshotAndTruncate has Raft flush the state and drop its log up to an entry; last is the log's last.
 func (e *eraser) snapshotAndTruncate(upTo, last uint64) error {
-	conf := e.r.raft.ReloadableConfig()
-	keep := conf.TrailingLogs
-	defer func() {
-		conf.TrailingLogs = keep
-		_ = e.r.raft.ReloadConfig(conf) // it was valid before
-	}()
-	conf.TrailingLogs = min(keep, last-upTo)
-	if err := e.r.raft.ReloadConfig(conf); err != nil {
+	setTrailingLogs := func(count uint64) error {
+		return e.r.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = count })
+	}
+	keep := e.r.raft.ReloadableConfig().TrailingLogs
+	defer func() { _ = setTrailingLogs(keep) }() // it was valid before
+	if err := setTrailingLogs(min(keep, last-upTo)); err != nil {
 		return err
 	}
+
 	err := e.r.awaitFuture(e.r.raft.Snapshot(), e.r.cfg.ProposeTimeout)
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) { // since this node started
 		return fmt.Errorf("%w: %w", errNotYet, err)

@@ -270,9 +270,10 @@ func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 	if now.leader != "" && !now.useless.Load() { // it has failed, and the node that led before may be needed
 		r.link.Shun("")
 	}
+	slow := r.findSlowDisks()
 	slices.SortFunc(line, func(a, b nominee) int {
 		return cmp.Or(cmp.Compare(b.last.term, a.last.term), cmp.Compare(b.last.index, a.last.index),
-			cmp.Compare(a.ID, b.ID))
+			cmp.Compare(slow[a.ID], slow[b.ID]), cmp.Compare(a.ID, b.ID))
 	})
 	if line[1].ID != r.cfg.NodeID {
 		return false

@@ -234,6 +234,38 @@ func TestSlowLeaderHandsOverOnceInFiveMinutes(t *testing.T) {
 	})
 }
 
+// An election needs the vote of the slow disk if the leader is gone.
+func TestSlowVoterStillElectsALeader(t *testing.T) {
+	for _, sync := range []time.Duration{300 * time.Millisecond, 600 * time.Millisecond, time.Second, 2 * time.Second} {
+		for state, signInsBefore := range map[string]time.Duration{"measured": 5 * time.Second, "unmeasured": 0} {
+			t.Run(fmt.Sprint(sync, " ", state), func(t *testing.T) {
+				inSlowCluster(t, 3, func(t *testing.T, c *slowCluster) {
+					dead := c.leader()
+					slow, fast := (dead+1)%3, (dead+2)%3
+					c.parts[slow].slowDownDisk(sync)
+					c.signInFor(t, signInsBefore)
+					c.crash(dead)
+
+					began, limit := time.Now(), 5*time.Second+12*sync
+					if signInsBefore == 0 { // the first terms are lost, until their writes have measured the disk
+						limit = 3 * time.Minute
+					}
+					for {
+						_, err := c.engine(fast).Propose(t.Context(), Add(id(int(c.commands.Add(1))), "x", 1))
+						if took := time.Since(began); took > limit {
+							t.Fatalf("nothing is committed within %v: %v", limit, err)
+						} else if err == nil {
+							t.Logf("a command is committed after %v", took)
+							return
+						}
+						<-time.After(100 * time.Millisecond)
+					}
+				})
+			})
+		}
+	}
+}
+
 // One voter that only claims to be fast must not get every handover.
 func TestSlowLeaderChoosesAmongTheFasterVotersAtRandom(t *testing.T) {
 	chosen := map[int]bool{}

@@ -81,6 +81,33 @@ func (w *peerWatch) findWitnessOfCutLink(id string, members []Member) string {
 	return ""
 }
 
+// slowPingsOfSlowLink is how many pings in a row must be slow. A busy machine delays only some.
+const slowPingsOfSlowLink = 8
+
+// linkTimes describes the latest pings to a member, as far as they were all slow.
+type linkTimes struct {
+	slowPings int
+	fastest   time.Duration
+}
+
+func (l linkTimes) add(took, slowFrom time.Duration) linkTimes {
+	switch {
+	case took < slowFrom:
+		return linkTimes{}
+	case l.slowPings == 0:
+		return linkTimes{slowPings: 1, fastest: took}
+	}
+	return linkTimes{slowPings: l.slowPings + 1, fastest: min(l.fastest, took)}
+}
+
+// findSlowRoundTrip returns 0 unless the link is slow.
+func (l linkTimes) findSlowRoundTrip() time.Duration {
+	if l.slowPings < slowPingsOfSlowLink {
+		return 0
+	}
+	return l.fastest
+}
+
 // quietLogger is the logger for the Raft library, which complains several times a second about a node that is away. It lowers
 // these lines to the debug level: logAbsence says it once.
 type quietLogger struct{ hclog.Logger }

@@ -50,6 +50,9 @@ func (t transport) RequestPreVote(
 	if !t.r.participates.Load() {
 		return errNotParticipating
 	}
+	if t.r.yieldsElection() {
+		return errYields
+	}
 	if err := retryOnClosedConn(func() error { return t.NetworkTransport.RequestPreVote(id, a, q, p) }); err != nil {
 		return err
 	}
@@ -59,8 +62,16 @@ func (t transport) RequestPreVote(
 func (t transport) RequestVote(
 	id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, p *raft.RequestVoteResponse,
 ) error {
-	if err := retryOnClosedConn(func() error { return t.NetworkTransport.RequestVote(id, a, q, p) }); err != nil {
-		return err
+	// A slow disk may need longer for a vote than a request may take. Asked again, that voter confirms it without a write.
+	for {
+		began := time.Now()
+		err := retryOnClosedConn(func() error { return t.NetworkTransport.RequestVote(id, a, q, p) })
+		if err == nil {
+			break
+		}
+		if hasTimedOut := time.Since(began) >= t.r.cfg.rpcTimeout(); !hasTimedOut || !t.r.isCandidateIn(q.Term) {
+			return err
+		}
 	}
 	return t.r.checkTermBound(p.Term)
 }

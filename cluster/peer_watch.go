@@ -163,6 +163,7 @@ type peerReport struct {
 	logTime        int64
 	wantsPadding   bool
 	knowsMarks     bool
+	link           linkTimes
 
 	configIndex uint64   // of the newest committed configuration that it knows
 	members     []Member // in it, if operators have let them in
@@ -347,6 +348,7 @@ func (r *Raft) pingMember(m Member) {
 		applied: p.Applied, wantsPadding: p.WantsPad, knowsMarks: p.Marks,
 		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, message: p.Said, level: p.Level, addresses: p.Members,
 		isReady: !p.Unready, fitness: p.Fitness, reaches: reaches,
+		link: r.watch.reports[m.ID].link.add(took, max(slowLatency, r.cfg.Heartbeat/4)),
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 
 // Raft is the engine on hashicorp/raft: one node of a cluster, in this process.
 type Raft struct {
+	reconfiguring sync.Mutex // see reconfigure
+
 	cfg    Config
 	clock  steadyClock
 	atBoot time.Time // what the wall clock of this node's start says of the time of sinceBoot's zero
@@ -187,6 +189,7 @@ func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 	for _, loop := range []func(){
 		r.writer.run, r.index.run, r.fsm.eraser.run, r.fsm.states.run,
 		r.batchProposals, r.watchPeers, r.keepAdjustingSteadyClock, r.keepSigningPosition, r.handOverWhenSlow,
+		r.adaptElectionTimeout,
 		func() { r.watchLeaderChanges(observations) }, func() { r.replaceFailedLeaders(trans) },
 	} {
 		r.running.Go(loop)

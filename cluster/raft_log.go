@@ -137,9 +137,13 @@ func (g *guardedStore) SetUint64(key []byte, value uint64) error {
 // writeOrBlock writes the term or the vote, and never returns an error. It allows twice the deadline, because these take
 // two syncs. Otherwise a leader with a slow disk would end as soon as it has handed over.
 func (g *guardedStore) writeOrBlock(what string, write func() error) error {
+	began := time.Now()
 	err := g.writeWithDeadline(what, 2*g.deadline, write)
 	if err != nil {
 		<-g.never
 	}
+
+	ended := time.Now()
+	g.times.record(began.Add(ended.Sub(began)/2), ended) // without a leader, nothing else measures the disk
 	return err
 }

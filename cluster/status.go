@@ -62,6 +62,8 @@ type MemberStatus struct {
 	Fitness *Fitness `json:"-"` // nil for a node of an earlier release; callers must not change it
 	// OnlyReachedBy names a member that reaches this one, while this node can't. So the link between the two is cut.
 	OnlyReachedBy string `json:"-"`
+	// SlowRoundTrip is the least time that it has lately needed to answer a ping, or 0 unless that is slow.
+	SlowRoundTrip time.Duration `json:"-"`
 }
 
 // Status tells how this node sees things now. It asks nobody.
@@ -91,6 +93,7 @@ func (r *Raft) Status() Status {
 		r.watch.mu.Lock()
 		if report, isHeard := r.watch.findCurrentReport(m.ID); isHeard {
 			ms.IsHeard, ms.IsReady, ms.Fitness = true, report.isReady, report.fitness
+			ms.SlowRoundTrip = report.link.findSlowRoundTrip()
 		}
 		ms.OnlyReachedBy = r.watch.findWitnessOfCutLink(m.ID, members)
 		if h, ok := r.watch.reports[m.ID]; ok && !fresh {

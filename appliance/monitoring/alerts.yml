@@ -96,6 +96,13 @@ groups:
         annotations:
           summary: The node can't reach another one that is up. The next failure can stop the cluster.
           runbook: Run `strongroom cluster status`, which names both nodes. Check the firewall, the routes and DNS between them.
+      - alert: StrongroomLinkSlow
+        expr: max by (job, instance) (strongroom_troubles{cause="link-slow"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The node waits long for each answer from another one. Sign-ins are slow if either leads.
+          runbook: Run `strongroom cluster status`, which names both nodes and the time. Check the network between them.
       - alert: StrongroomWebhookBlocked
         expr: max by (job, instance) (strongroom_troubles{cause="webhook-blocked"}) > 0
         for: 2m

@@ -10,6 +10,7 @@ tests:
       - {series: 'strongroom_raft_members{job="strongroom", instance="n1"}', values: '3x240 2x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="module-slow"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="link-cut"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="link-slow"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="webhook-blocked"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="disk-slow"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_task_failing{job="connectors-strongroom", instance="c2", task="writing its own log"}', values: '0x240 1x240'}
@@ -79,6 +80,7 @@ tests:
           - {labels: '{alertname="StrongroomModuleSlow"}', value: 1}
           - {labels: '{alertname="StrongroomClockOff"}', value: 1}
           - {labels: '{alertname="StrongroomLinkCut"}', value: 1}
+          - {labels: '{alertname="StrongroomLinkSlow"}', value: 1}
           - {labels: '{alertname="StrongroomWebhookBlocked"}', value: 1}
           - {labels: '{alertname="StrongroomDiskSlow"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorTaskFails"}', value: 1}

@@ -36,6 +36,7 @@ var troubleRules = []struct {
 	{cause: "deletion-stalled", find: checkDeletionRuns},
 	{cause: "witness-fails", find: findFailingWitnesses},
 	{cause: "link-cut", find: findCutLinks},
+	{cause: "link-slow", find: findSlowLinks},
 	{cause: "webhook-blocked", find: findBlockedWebhooks},
 	{cause: "disk-slow", find: checkDiskLatency},
 	{cause: "module-slow", find: checkModuleLatency},

@@ -94,3 +94,14 @@ func findCutLinks(f *facts) (all []wire.Trouble) {
 	}
 	return all
 }
+
+func findSlowLinks(f *facts) (all []wire.Trouble) {
+	for _, m := range f.members {
+		all = append(all, f.warnOfNodeIf(m.SlowRoundTrip > 0, wire.Trouble{
+			Subject: m.ID,
+			Text:    fmt.Sprintf("it waits %v for each answer from node %s", m.SlowRoundTrip.Round(time.Millisecond), m.ID),
+			Fix:     "Check the network between the two, and their load. If they are that far apart, raise cluster.heartbeat.",
+		})...)
+	}
+	return all
+}

@@ -68,6 +68,9 @@ func (o *connection) showClusterStatus(ctx context.Context, isStrict bool) error
 	o.sayProblems(s)
 
 	switch {
+	case !s.Quorum && !s.hasNode(nodeStatus.isDown):
+		return term.WithExit(term.ExitNoQuorum, errors.New("no quorum: all nodes answer, but none commits in time, "+
+			"and nothing can be verified. Check their disks, and the links between them"))
 	case !s.Quorum:
 		return term.WithExit(term.ExitNoQuorum, errors.New("no quorum: too few nodes are up, and nothing can be verified"))
 	case isStrict:

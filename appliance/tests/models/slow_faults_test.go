@@ -33,12 +33,17 @@ var slowParts = map[string][]slowPart{
 		{name: "the leader's TPM needs 0.3 s", begin: slowLeadersTPM(300)},
 		{name: "the leader's TPM needs 1.5 s", begin: slowLeadersTPM(1500)},
 		{name: "the leader's TPM needs 3 s", begin: slowLeadersTPM(3000)},
+		{
+			name: "a follower's disk needs 0.6 s, and the leader dies", begin: (*slowSite).slowFollowersDiskAndKillLeader,
+			whyUsersSuffer: "with two faults, each commit waits for the slow disk",
+		},
 		{name: "the leader has no file descriptors", begin: (*slowSite).exhaustLeadersFiles},
 		{name: "the leader's journal blocks while a follower restarts", begin: (*slowSite).blockLeadersJournal},
 	},
 	"network": {
 		{name: "the agent's node is cut off behind HAProxy", begin: (*slowSite).cutOffAgentsNode},
 		{name: "the link between the followers is cut", begin: (*slowSite).cutFollowersLink},
+		{name: "a follower's links need 0.3 s", begin: (*slowSite).slowFollowersLinks},
 		{name: "the operator reaches only HAProxy", begin: (*slowSite).hideNodesFromOperator},
 		{name: "the agent lists nodes that are gone", begin: (*slowSite).listDeadNodes},
 		{
@@ -89,6 +94,21 @@ func (s *slowSite) slowDisk(n *slowNode, delay time.Duration) (repair func()) {
 func (s *slowSite) slowLeadersDisk() fault {
 	leader := s.findLeader()
 	return s.handOver(leader, `the disk takes 2(\.\d+)?s`, s.slowDisk(leader, 2*time.Second))
+}
+
+func (s *slowSite) slowFollowersDiskAndKillLeader() fault {
+	leader := s.findLeader()
+	slow := s.listOthers(leader)[0]
+	f := fault{
+		hasActed: func() bool { return slices.ContainsFunc(s.listOthers(leader), s.isLeader) },
+		read:     s.readOwnStatus, named: "node " + slow.ID() + ": the disk takes", end: s.slowDisk(slow, 600*time.Millisecond),
+	}
+
+	users := s.startTraffic() // their writes measure the disk
+	s.awaitNaming(f, true)
+	users.stop()
+	rig.Check(s.T, leader.Kill())
+	return f
 }
 
 func (s *slowSite) slowAllDisks() fault {
@@ -263,6 +283,14 @@ func (s *slowSite) cutFollowersLink() fault {
 
 	named := fmt.Sprintf(`(?s:the cluster stops if node %s fails.*node %s: it can't reach node %s)`, leader.ID(), a.ID(), b.ID())
 	return fault{keepsLeader: true, read: s.readOwnStatus, named: named, end: s.restoreLinks}
+}
+
+func (s *slowSite) slowFollowersLinks() fault {
+	follower := s.listOthers(s.findLeader())[0]
+	return fault{
+		end: delayRoutes(300*time.Millisecond, follower.fromNodes), keepsLeader: true,
+		read: s.readOwnStatus, named: `it waits 3\d\dms for each answer from node ` + follower.ID(),
+	}
 }
 
 // hideNodesFromOperator closes the addresses that the cluster knows. All clients use the balancer.

@@ -168,7 +168,7 @@ func (s *slowSite) readTerm(f fault) string {
 }
 
 // newWarnings matches what the status and the connectors' metrics say about slow parts.
-var newWarnings = regexp.MustCompile(`.*(takes \S+ for a|can't reach|can't deliver|cluster stops if|gets no answer|hung for|blocked for|` +
+var newWarnings = regexp.MustCompile(`.*(takes \S+ for a|can't reach|for each answer|can't deliver|cluster stops if|gets no answer|hung for|blocked for|` +
 	`out of date|_task_failing.* 1\n|_stale_nodes.* [1-9]|_clock_offset_seconds.* -?\d\d|_directory_server_up.* 0\n).*`)
 
 // TestHealthySiteKeepsItsLeaderAndWarnsOfNothing watches a busy site for ten minutes in a long run.
