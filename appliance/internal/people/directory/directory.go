@@ -31,6 +31,7 @@ type Directory struct {
 	defersGroups   bool
 	memberLists    sync.Map // a memberList for the DN of each group that settings depend on
 	memory         groupMemory
+	refusingGroups sync.Map // has the id of each missing group for which a user was restricted
 	judgedGroups   sync.Map // has the id of each group for which this process has recorded whether it is empty
 }
 

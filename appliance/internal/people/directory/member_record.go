@@ -17,18 +17,18 @@ import (
 // users, and not everybody. It is made only where each member's own entry names their groups. So somebody who joins a group
 // that is merely hidden shows an unreadable group.
 type memberRecord struct {
-	Members      []string  `json:"members"`      // ids
-	SID          []byte    `json:"sid,omitzero"` // the group's, in Active Directory
-	Version      string    `json:"version"`      // changes with the group, and with those in it
-	ListedAt     time.Time `json:"listed_at"`
-	MissingSince time.Time `json:"missing_since,omitzero"` // when this connector first missed the group
+	Members []string `json:"members"`      // ids
+	SID     []byte   `json:"sid,omitzero"` // the group's, in Active Directory
+	Version string   `json:"version"`      // changes with the group, and with those in it; empty while it is missing
+	// CheckedAt is when this connector last listed the members, or confirmed that the group is still missing.
+	CheckedAt time.Time `json:"checked_at"`
 }
 
 const (
 	maxRecordedMembers = 5000
 	// memberRecordRenewal is when an unchanged group is listed again. A new primary member doesn't change a group's version.
 	memberRecordRenewal = time.Hour
-	// maxMemberRecordAge is how old a record may be when its group disappears.
+	// maxMemberRecordAge is how long a record may go unchecked. In that time, the group may have had other members.
 	maxMemberRecordAge = 24 * time.Hour
 )
 
@@ -67,16 +67,13 @@ func (m *groupMemory) saveMembers(id string, record *memberRecord) {
 // recallMembersOfMissing returns the record of a group that is missing now, or nil if none is recent enough.
 func (m *groupMemory) recallMembersOfMissing(id string, now time.Time) *memberRecord {
 	record := m.loadMembers(id)
-	if record == nil {
+	if record == nil || now.Sub(record.CheckedAt).Abs() > maxMemberRecordAge {
 		return nil
 	}
 
-	if record.MissingSince.IsZero() {
-		record.MissingSince = now
+	if record.Version != "" || now.Sub(record.CheckedAt) > memberRecordRenewal {
+		record.Version, record.CheckedAt = "", now
 		m.saveMembers(id, record)
-	}
-	if record.MissingSince.Sub(record.ListedAt).Abs() > maxMemberRecordAge {
-		return nil
 	}
 	return record
 }
@@ -88,13 +85,13 @@ func (t *groupTrees) recordMembers(id string, now time.Time) {
 		return
 	}
 
-	next := &memberRecord{SID: []byte(nodes[0].sid), ListedAt: now}
+	next := &memberRecord{SID: []byte(nodes[0].sid), CheckedAt: now}
 	for _, node := range nodes {
 		next.Version += node.ID + " " + node.version + " "
 	}
 	last := memory.loadMembers(id)
-	isCurrent := last != nil && last.Version == next.Version && last.MissingSince.IsZero()
-	if isCurrent && now.Sub(last.ListedAt).Abs() < memberRecordRenewal {
+	isCurrent := last != nil && last.Version == next.Version
+	if isCurrent && now.Sub(last.CheckedAt).Abs() < memberRecordRenewal {
 		return
 	}
 

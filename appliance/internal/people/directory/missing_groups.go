@@ -118,8 +118,11 @@ func (r *GroupReport) addMissingGroups(
 			}
 		}
 
+		_, hasRefused := d.refusingGroups.Load(setting.Group)
+
 		switch {
 		case exists:
+			d.refusingGroups.Delete(setting.Group)
 			existing = append(existing, setting)
 		case fate.renamed.ID != "":
 			const text = "%s: %q is now %q, with the id %s. This connector follows it, but a new one can't: " +
@@ -127,7 +130,7 @@ func (r *GroupReport) addMissingGroups(
 			warning := fmt.Errorf(text, setting.Key, setting.Group, fate.renamed.DN, fate.renamed.ID)
 			setting.Group = fate.renamed.ID
 			r.Outdated, existing = append(r.Outdated, warning), append(existing, setting)
-		case fate.countsAsEmpty:
+		case fate.countsAsEmpty && (!hasRefused || slices.Contains(mayBeEmpty, setting.Group)):
 			const text = "%s: the directory no longer has %q, which counts as empty. Replace or remove it here. %s"
 			r.Outdated = append(r.Outdated, fmt.Errorf(text, setting.Key, setting.Group, seeMissingGroup))
 		default:

@@ -153,6 +153,29 @@ func TestOpenLDAPGroupThatIsHiddenUnderAnotherNameStillRestricts(t *testing.T) {
 	for name, want := range map[string]Standing{"ann": GroupMissing, "ben": GroupMissing, "cy": NotMember} {
 		expectOwnStanding(t, d, name, id, want)
 	}
+	if report := checkGroup(t, d, id, Restricts); len(report.Missing) != 1 {
+		t.Errorf("users are denied, and the check says %+v", report)
+	}
+}
+
+func TestOpenLDAPRecordRulesOutNobodyWhoseEntryHidesSomething(t *testing.T) {
+	t.Parallel()
+	server := rig.StartOpenLDAP(t, "access to filter=(description=no-groups) attrs=memberOf by * none\n"+
+		"access to filter=(description=no-id) attrs=entryUUID by * none\n"+
+		"access to filter=(description=secret) by * none\noverlay memberof")
+	server.Add("ann", "ben", "cy")
+	server.AddGroup("Blocked", "ann")
+	d, id := openRecording(t, server, t.TempDir()), server.ID("Blocked")
+	checkGroup(t, d, id, Restricts)
+
+	server.Set("ann", "description", "no-id")
+	server.RemoveMember("Blocked", "ann") // so that only the record has her
+	server.Set("Blocked", "description", "secret")
+	server.Set("ben", "description", "no-groups")
+	server.AddMember("Blocked", "ben")
+	for name, want := range map[string]Standing{"ann": GroupMissing, "ben": GroupMissing, "cy": NotMember} {
+		expectOwnStanding(t, d, name, id, want)
+	}
 }
 
 // startWithMemberOf is rig.StartCompany for a directory whose users' entries list their groups.
@@ -183,13 +206,15 @@ func TestDirectoryRestrictsOnlyTheRecordedMembersOfADeletedGroup(t *testing.T) {
 	if report := checkGroup(t, restarted, id, Restricts); len(report.Missing) != 1 {
 		t.Errorf("the check says %+v", report)
 	}
-	if restarted.memory.recallMembersOfMissing(id, time.Now().AddDate(1, 0, 0)) == nil {
-		t.Error("the record has expired, although it was current when the group disappeared")
+	for halfDays := range 10 {
+		if restarted.memory.recallMembersOfMissing(id, time.Now().Add(time.Duration(halfDays)*12*time.Hour)) == nil {
+			t.Fatal("the record has expired, although the connector has kept watching")
+		}
 	}
 
 	// This connector was off for more than a day, in which anybody may have joined.
 	record := restarted.memory.loadMembers(id)
-	record.ListedAt, record.MissingSince = time.Now().Add(-maxMemberRecordAge-time.Minute), time.Time{}
+	record.CheckedAt = time.Now().Add(-maxMemberRecordAge - time.Minute)
 	restarted.memory.saveMembers(id, record)
 	expectOwnStanding(t, restarted, "cy", id, GroupMissing)
 }

@@ -100,7 +100,10 @@ func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting Grou
 		return GroupMissing, err
 	}
 	if !slices.Contains(s.mayBeEmpty, setting.Group) {
-		if mayBeIn, err := s.mayBeInMissingGroup(conn, fate); mayBeIn || err != nil {
+		if mayBeIn, err := s.mayBeInMissingGroup(conn, setting.Group, fate); mayBeIn || err != nil {
+			if err == nil {
+				s.directory.refusingGroups.Store(setting.Group, true)
+			}
 			return GroupMissing, err
 		}
 	}
@@ -119,12 +122,16 @@ func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting Grou
 
 // mayBeInMissingGroup reports whether the person was in a group when it disappeared, or may have joined it while it is only
 // hidden.
-func (s standingSearch) mayBeInMissingGroup(conn *ldap.Conn, fate groupFate) (_ bool, err error) {
-	if fate.record != nil && !fate.countsAsEmpty && slices.Contains(fate.record.Members, s.person.ID) {
+func (s standingSearch) mayBeInMissingGroup(conn *ldap.Conn, id string, fate groupFate) (_ bool, err error) {
+	hadMembers := !fate.countsAsEmpty
+	if hadMembers && (s.person.ID == "" || slices.Contains(fate.record.Members, s.person.ID)) {
 		return true, nil
 	}
+
+	var sids []string
 	if fate.record != nil && len(fate.record.SID) > 0 {
-		if sids, err := readTokenGroups(conn, s.person.DN); err != nil || slices.Contains(sids, string(fate.record.SID)) {
+		sids, err = readTokenGroups(conn, s.person.DN)
+		if err != nil || slices.Contains(sids, string(fate.record.SID)) {
 			return true, err
 		}
 	}
@@ -135,6 +142,12 @@ func (s standingSearch) mayBeInMissingGroup(conn *ldap.Conn, fate groupFate) (_ 
 			return true, err
 		}
 	}
+	if hadMembers && len(sids) == 0 {
+		if mayHide, err := s.mayHideMembership(conn, entry, id); mayHide || err != nil {
+			return true, err
+		}
+	}
+
 	search := s.directory.newMembershipSearch(conn)
 	search.followsMemberOf = true
 	memberships, err := search.findGroupsOf(entry)
@@ -145,6 +158,14 @@ func (s standingSearch) mayBeInMissingGroup(conn *ldap.Conn, fate groupFate) (_ 
 		}
 	}
 	return false, err
+}
+
+// mayHideMembership reports whether a person's own entry might not show a missing group that has them.
+func (s standingSearch) mayHideMembership(conn *ldap.Conn, entry *ldap.Entry, id string) (bool, error) {
+	if s.directory.config.hasWindowsGroups() { // which shows a hidden memberOf like none
+		return entry.GetEqualFoldAttributeValue(groupAttribute) == "", nil
+	}
+	return mayMatchFilter(conn, entry.DN, equalityFilter(groupAttribute, s.directory.memory.lastSighting(id).DN))
 }
 
 // searchAsNamed sets the standing for each setting. It is GroupMissing for any group that isn't found by its name.
