@@ -50,6 +50,8 @@ func (x exchange) composeChallenge(ctx context.Context, account string, signIn *
 		return cmp.Or(client.ExplainDevices(signIn, text), plainPrompt)
 	case x.lacksCredentials(ctx, account):
 		return "You need a code, and have no second factor yet. " + x.adviseEnrolment()
+	case !signIn.Devices && text != nil && text.Outcome == wire.Sent:
+		return plainPrompt + ". One was just sent to your phone."
 	}
 	return cmp.Or(client.ExplainDevicesAfterPassword(signIn, text), plainPrompt)
 }
