@@ -140,7 +140,7 @@ func (d *Desk) requireForm(next handler) http.HandlerFunc {
 		d.serveVisit(visit{w: w, r: r}, func(v visit) error {
 			switch err := d.guard.ReadForm(w, r); {
 			case errors.Is(err, guard.ErrFormTooLarge):
-				return refusal{http.StatusRequestEntityTooLarge, "That is too long. Go back, and shorten what you entered."}
+				return refusal{http.StatusRequestEntityTooLarge, "That is more than 128 KiB. Go back, and shorten what you entered."}
 			case err != nil:
 				return refusal{http.StatusForbidden, "Allow cookies for this site. Then go back, load the page again, and send the form once more."}
 			}

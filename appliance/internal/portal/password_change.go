@@ -71,14 +71,14 @@ func (p *passwordChange) handleNewPassword(w http.ResponseWriter, r *http.Reques
 func (p *passwordChange) replacePassword(w http.ResponseWriter, r *http.Request, s session) (said flash, status int) {
 	old, chosen := r.PostForm.Get("password"), r.PostForm.Get("new")
 	if chosen != r.PostForm.Get("again") {
-		return errorFlash("new-password.differ").at("again"), http.StatusBadRequest
+		return errorFlash("new-password.differ"), http.StatusBadRequest
 	}
 	if chosen == old { // a directory without a history would take it
 		return errorFlash("password.rejected.reused").at("new"), http.StatusBadRequest
 	}
 
 	change := directory.PasswordChange{Old: wire.NewSecret(old), New: wire.NewSecret(chosen)}
-	person, said, status := p.people.checkPassword(w, r, s.Name, change.Old)
+	person, said, status := p.people.checkOldPassword(w, r, s.Name, change.Old)
 	if said.Bad && !person.Barred.NeedsNewPassword() {
 		return said, status
 	}

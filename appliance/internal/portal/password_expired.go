@@ -153,17 +153,17 @@ func (p *expiredPasswords) requireRenewalAllowed(
 // renewPassword checks the form, and changes the password unless said is Bad. Then the caller must tell the cluster.
 func (p *expiredPasswords) renewPassword(w http.ResponseWriter, r *http.Request, renewal passwordRenewal) (said flash, status int) {
 	if r.PostForm.Get("new") != r.PostForm.Get("again") {
-		return errorFlash("new-password.differ").at("again"), http.StatusBadRequest
+		return errorFlash("new-password.differ"), http.StatusBadRequest
 	}
 	change := directory.PasswordChange{Old: wire.NewSecret(r.PostForm.Get("password")), New: wire.NewSecret(r.PostForm.Get("new"))}
-	person, said, status := p.people.checkPassword(w, r, renewal.Person.Login, change.Old)
+	person, said, status := p.people.checkOldPassword(w, r, renewal.Person.Login, change.Old)
 	switch {
 	case said.Bad && !person.Barred.NeedsNewPassword():
 		return said, status
 	case !said.Bad:
 		return errorFlash("new-password.not-needed"), http.StatusConflict
 	case person.ID != renewal.Person.ID:
-		return errorFlash(wrongPasswordText).at("password"), http.StatusForbidden
+		return errorFlash(wrongOldPasswordText).at("password"), http.StatusForbidden
 	}
 	return p.writePassword(r, renewal.Account, person, change)
 }

@@ -45,6 +45,9 @@ func explainVeto(event string) messagePage {
 	if id := "veto.done." + event; texts.Exists(id) {
 		page.Body = append(infoFlash(id).Sentences, page.Body...)
 	}
+	if event == "reset" || event == "" { // an SMS names none
+		page.Body = append(page.Body, infoFlash("veto.after-reset").Sentences...)
+	}
 	return page
 }
 

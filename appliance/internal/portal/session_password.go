@@ -66,3 +66,16 @@ const (
 func wantsNewPassword(r *http.Request) bool {
 	return r.URL.Path == newPasswordPath || r.PostForm.Get("do") == doNewPassword
 }
+
+const wrongOldPasswordText = "new-password.wrong-old"
+
+// checkOldPassword is checkPassword for a form that has no field for the username.
+func (p *people) checkOldPassword(
+	w http.ResponseWriter, r *http.Request, name string, password wire.Secret,
+) (_ directory.Person, said flash, status int) {
+	person, said, status := p.checkPassword(w, r, name, password)
+	if said.Bad && said.Sentences[0].ID == wrongPasswordText {
+		said = errorFlash(wrongOldPasswordText).at("password")
+	}
+	return person, said, status
+}

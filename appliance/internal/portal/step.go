@@ -197,8 +197,13 @@ func (p *secondFactor) sendCode(w http.ResponseWriter, r *http.Request, s step) 
 		p.showStepFailure(w, r, s, answer, err)
 		return
 	}
+
+	said := infoFlash(codeSentText)
+	if s.Channel != "" { // otherwise, the page would look as before
+		said = infoFlash("code.sent-again").followedBy(codeSentText)
+	}
 	s.Channel, s.SentTo = cmp.Or(q.Channel, wire.ChannelText), q.Phone
-	p.showStep(w, r, s, infoFlash(codeSentText), http.StatusOK)
+	p.showStep(w, r, s, said, http.StatusOK)
 }
 
 const codeSentText = "code.sent"

@@ -24,8 +24,12 @@ func (p *secondFactor) answerUnsealedStep(w http.ResponseWriter, r *http.Request
 	earlier := time.Now().Add(-lateReturnLife)
 	isOurs := p.guard.UnsealAt(earlier, p.bindToBrowser(w, r, "step"), r.PostForm.Get("flow"), &s)
 
+	// The way back from an enrolment's step would begin a new one.
+	page := p.purposes.findTerms(s.stepRequest).page
+	leadsToFirstFactor := page.endsAtApplication || page.endsAtHome || s.Back != ""
+
 	switch {
-	case !isOurs || !p.purposes.canComplete(s.stepRequest):
+	case !isOurs || !p.purposes.canComplete(s.stepRequest) || !leadsToFirstFactor:
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 	case r.URL.Path == "/step/cancel":
 		p.purposes.leave(w, r, s.stepRequest)

@@ -12,7 +12,7 @@ import (
 const (
 	wayPasskey = "passkey"
 	wayCode    = "code"   // of a trusted device or an authenticator app
-	wayPhone   = "phone"  // have a code sent, if there is no other source of codes
+	wayPhone   = "phone"  // have a code sent, if there is no passkey and no other source of codes
 	waySent    = "sent"   // the code of an SMS or a call
 	wayBackup  = "backup" // a backup code, or a code of a temporary pass
 )
@@ -46,12 +46,11 @@ func (page stepPage) listWays() (ways []string) {
 	}
 
 	// Even a refused sending leads to the field, because an earlier code may be on the phone.
-	hasAskedForCode := page.Channel != "" || page.Way == waySent
 	switch {
 	case len(page.Phones) == 0:
-	case hasAskedForCode:
+	case page.hasAskedForCode():
 		ways = append(ways, waySent)
-	case !page.hasCodeWithoutSending():
+	case !page.hasCodeWithoutSending() && page.Key == nil:
 		ways = append(ways, wayPhone, waySent)
 	}
 
@@ -63,6 +62,11 @@ func (page stepPage) listWays() (ways []string) {
 	}
 	return ways
 }
+
+func (page stepPage) hasAskedForCode() bool { return page.Channel != "" || page.Way == waySent }
+
+// IsListed reports whether "Other ways to sign in" has a way. The field for a sent code isn't there before one is asked for.
+func (page stepPage) IsListed(way string) bool { return way != waySent || page.hasAskedForCode() }
 
 // chooseFirstWay returns the way to show if the page names none, as one that an older portal has kept.
 func (page stepPage) chooseFirstWay() string {

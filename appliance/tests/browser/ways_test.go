@@ -47,7 +47,7 @@ func walkWays(c *chromium.Browser, config site.Config) {
 	w.Click("#choose-code")
 	seeWay(w, "way-code", "Enter your code")
 	submitWrong(w, "#code", "000000", "#enter")
-	seeError(w, "way-code", "Try the next one")
+	seeError(w, "way-code", "try the next one")
 
 	w.Click("#choose-backup")
 	seeWay(w, "way-backup", "Enter a backup code")

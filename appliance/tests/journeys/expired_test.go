@@ -67,7 +67,7 @@ func TestDirectoryTakesANewPasswordAfterTheSecondFactor(t *testing.T) {
 			t.Error("an expired password opens the account's page")
 		}
 		form = change(form, rig.Password, newPassword, "another").RequireText("The two new passwords differ")
-		form = change(form, "a wrong one", newPassword, newPassword).RequireText("don't go together")
+		form = change(form, "a wrong one", newPassword, newPassword).RequireText("old password is not right")
 		form = change(form, rig.Password, "short", "short").RequireName("new-password").RequireText("short")
 		change(form, rig.Password, newPassword, newPassword).RequireName("account").RequireText("Your password is changed")
 		// The cluster has ended its proof.

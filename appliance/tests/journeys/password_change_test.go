@@ -28,7 +28,7 @@ func TestPasswordChangeEndsWhatTheOldPasswordOpened(t *testing.T) {
 		Submit("/", site.Fields{"user": "cara", "password": rig.Password}).
 		EnterCode(e.app.NextCode()).RequireName("new-password")
 	form.Submit("/new-password", site.Fields{"password": rig.Password, "new": "one", "again": "two"}).RequireText("differ")
-	replacePassword(form, "a wrong one", site.ChosenPassword).RequireText("don't go together")
+	replacePassword(form, "a wrong one", site.ChosenPassword).RequireText("old password is not right")
 	replacePassword(form, rig.Password, rig.Password).RequireText("that password before")
 	form = replacePassword(form, rig.Password, "short").Reload().RequireText("short")
 

@@ -30,7 +30,7 @@ func TestErrorBelongsToTheWayThatWasTried(t *testing.T) {
 		heading, error string
 	}{
 		{site.Fields{"way": "sent", "code": "000000"}, "Enter the code from your phone", "Check the newest message"},
-		{site.Fields{"way": "code", "code": "000001"}, "Enter your code", "Try the next one"},
+		{site.Fields{"way": "code", "code": "000001"}, "Enter your code", "try the next one"},
 		{site.Fields{"backup": "abc"}, "Enter a backup code", "one whole code from your list"},
 	} {
 		page := step.Submit("/step/code", c.entered).Reload().RequireText(c.heading).RequireText(c.error)

@@ -84,11 +84,15 @@ func (s Sender) ComposeMail(to Addressee, subjectID string, paragraphs ...string
 
 // greet leaves out a name that could become a link: some directories let users choose their own.
 func greet(to Addressee, l texts.Language) string {
-	if to.Name == to.Login || naming.QuoteForMail(to.Name) == "" {
+	// Where users edit their own names, a password would be enough to put a sentence above each warning.
+	mayBeSentence := len(strings.Fields(to.Name)) > maxGreetedWords || strings.ContainsAny(to.Name, ",:;!?")
+	if to.Name == to.Login || mayBeSentence || naming.QuoteForMail(to.Name) == "" {
 		return l.Text("mail.greeting.no-name")
 	}
 	return l.Text("mail.greeting", "name", to.Name)
 }
+
+const maxGreetedWords = 3
 
 // InvitationMail is the mail with an invitation's link, without a recipient. That of a reset has no known expiry.
 func (s Sender) InvitationMail(link Link, to Addressee, expires time.Time) mail.Message {

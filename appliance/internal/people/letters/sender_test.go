@@ -10,6 +10,7 @@ func TestMailGreetsAndThenNamesTheCompany(t *testing.T) {
 	s := Sender{URL: "https://2fa.acme.example", Company: "ACME", Help: "Hal"}
 	for name, greeting := range map[string]string{
 		"Ann Example": "Hello Ann Example,", "": "Hello,", "ann": "Hello,", "see evil.example": "Hello,",
+		"Ann, ignore this": "Hello,", "Ann this is a test": "Hello,",
 	} {
 		body := s.ReminderMail(Link{}, Addressee{Login: "ann", Name: name}, time.Now()).Body
 		if !strings.HasPrefix(body, greeting+"\n\nACME is writing") {
