@@ -48,7 +48,7 @@ func TestSMSCanBeSentAgain(t *testing.T) {
 	var code string
 	for range 2 {
 		code = s.ReceiveCode(site.AnnsNumber, func() { step = step.Submit("/step/send", site.Fields{"channel": "text"}) })
-		step.RequireText("Send the SMS again")
+		step.RequireText("Text me again")
 	}
 	step.EnterCode(code).RequireName("account")
 }

@@ -102,6 +102,7 @@ func (s *slowSite) slowFollowersDiskAndKillLeader() fault {
 	f := fault{
 		hasActed: func() bool { return slices.ContainsFunc(s.listOthers(leader), s.isLeader) },
 		read:     s.readOwnStatus, named: "node " + slow.ID() + ": the disk takes", end: s.slowDisk(slow, 600*time.Millisecond),
+		restarts: slow,
 	}
 
 	users := s.startTraffic() // their writes measure the disk
