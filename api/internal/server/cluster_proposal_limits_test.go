@@ -11,17 +11,19 @@ import (
 
 func TestNewProposalNamesTheOpenOneThatItDisplaces(t *testing.T) {
 	f := newRig(t).firm(t, wire.Policy{})
-	var ids []string
-	for range 16 {
+	var ids, displaced []string
+	for range 20 {
 		p, _ := f.propose(t)
-		if ids = append(ids, p.ID); p.Displaced != nil {
-			t.Fatalf("proposal %d displaces %q", len(ids), p.Displaced)
-		}
+		ids, displaced = append(ids, p.ID), append(displaced, p.Displaced...)
 	}
 
-	p, _ := f.propose(t)
-	if len(p.Displaced) != 1 || !slices.Contains(ids, p.Displaced[0]) {
-		t.Errorf("the 17th proposal displaces %q, want one of %q", p.Displaced, ids)
+	for _, id := range ids {
+		if _, err := f.officers[0].GetProposal(t.Context(), id); (err != nil) != slices.Contains(displaced, id) {
+			t.Errorf("%q are named as displaced, and reading %s gives %v", displaced, id, err)
+		}
+	}
+	if len(displaced) < 4 {
+		t.Errorf("20 proposals for 16 places have displaced only %q", displaced)
 	}
 }
 

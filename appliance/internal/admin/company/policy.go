@@ -76,9 +76,6 @@ func decodePolicy(report config.Report, values table) wire.Policy {
 func checkPolicy(policy wire.Policy, prefixes ...string) error {
 	_, err := api.Policy(&policy)
 	if err == nil {
-		err = api.CheckPolicySize(&policy)
-	}
-	if err == nil {
 		return nil
 	}
 	text := strings.TrimPrefix(err.Error(), "policy: ")
