@@ -10,6 +10,7 @@
 //	invitation  invites people to add a credential
 //	linking     gives accounts their people's ids
 //	keeper      keeps a copy of the log, and signs for it
+//	dev         a temporary node and agent, for the tests of a front-end
 //
 // They may import api, cluster, and the groups node, connect, portal, people and base. Commands and flags are in cli.
 package admin
