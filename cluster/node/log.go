@@ -30,6 +30,9 @@ type LogTree struct {
 // ErrPruned: the entry is no longer on the nodes; an archive has it.
 var ErrPruned = errors.New("the log entry was pruned from the nodes; read it from an archive")
 
+// ErrNeverSigned: the entry's tree has ended without a checkpoint that covers the entry.
+var ErrNeverSigned = errors.New("a restore came before the nodes had signed this entry, so only an export can prove it")
+
 // LogTrees are all trees of the log, oldest first; at least one.
 func (n *Node) LogTrees(context.Context) ([]LogTree, error) {
 	info, err := n.Cluster()
@@ -231,16 +234,20 @@ func (n *Node) LogReceipt(ctx context.Context, index int64) ([]byte, error) {
 	if err := n.Sync(ctx); err != nil {
 		return nil, err
 	}
-	heads, err := n.Engine.Log().Heads()
+	trees, err := n.LogTrees(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, h := range heads {
-		position := index - h.First
-		if position < 0 || position >= h.Size {
+	for _, t := range trees {
+		position := index - t.First
+		if position < 0 || position >= t.Size {
 			continue
 		}
-		c, err := n.awaitCheckpoint(ctx, h.Tree, position+1)
+		if position >= t.Signed && index < SignedUpTo(trees) { // nodes never go back to an older tree
+			return nil, ErrNeverSigned
+		}
+
+		c, err := n.awaitCheckpoint(ctx, t.Tree, position+1)
 		if err != nil {
 			return nil, err
 		}

@@ -59,6 +59,7 @@ var problems = []problemKind{
 	{err: errBackups, name: "overloaded", status: 503, title: "This node is already making a backup for you, or two for others: ask again when one is done", effect: wire.EffectNone, retryAfter: 60},
 	{err: errTooOften, name: "overloaded", status: 503, title: "Hourly limit reached: a node accepts 60 renewals and archive reports, and 60 exports, from each client", effect: wire.EffectNone, retryAfter: 60},
 	{err: node.ErrNotFound, name: "not-found", status: 404, title: "There is no such thing"},
+	{err: node.ErrNeverSigned, name: "not-found", status: 404, title: "There is no such thing", detail: true},
 	{err: node.ErrPruned, name: "pruned", status: 410, title: "This part of the log was pruned: read it from an archive"},
 	{err: node.ErrExists, name: "exists", status: 409, title: "It exists already"},
 	{err: node.ErrTooMany, name: "limit", status: 409, title: "A limit is reached"},

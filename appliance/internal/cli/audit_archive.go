@@ -146,9 +146,9 @@ func recordArchivedExtents(
 		if slices.ContainsFunc(trees, func(t audit.TreeState) bool { return t.Name == x.Tree && t.Minimum < x.Start }) {
 			continue
 		}
-		// The log's tree is shorter than the archive's if a restore has cut it off.
-		if k := slices.IndexFunc(result.Trees, func(t archive.Extent) bool { return t.Tree == x.Tree && t.Size < x.Size }); k >= 0 {
-			if x, err = archive.ArchivedUpTo(ctx, db, x.Origin, result.Trees[k].Size); err != nil {
+		// The cluster records only what it has signed. After a restore, the archive can have more.
+		if k := slices.IndexFunc(trees, func(t audit.TreeState) bool { return t.Name == x.Tree && t.Signed < x.Size }); k >= 0 {
+			if x, err = archive.ArchivedUpTo(ctx, db, x.Origin, trees[k].Signed); err != nil {
 				return withArchiveExit(err)
 			}
 		}

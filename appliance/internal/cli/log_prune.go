@@ -122,7 +122,7 @@ func (p *pruning) findDay(ctx context.Context, cluster *client.Client, trees []w
 	}
 
 	for _, t := range trees {
-		position := floorToBundle(min(end-1-t.First, t.Size))
+		position := floorToBundle(min(end-1-t.First, keeper.ProvableSize(t)))
 		switch {
 		case position <= t.Minimum:
 		case p.position == 0:

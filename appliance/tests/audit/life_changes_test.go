@@ -162,6 +162,11 @@ func (l *life) restoreBackup() {
 	rig.Check(l.T, node.Kill())
 	l.wait(time.Duration(1+l.random.IntN(48)) * time.Hour)
 	rig.Check(l.T, errors.Join(l.rack.Renew(ctx, node), l.rack.Restore(ctx, node, b.path)))
+	l.resumeAfterRestore(b)
+}
+
+// resumeAfterRestore starts the restored node, and takes the life back to what it was at the backup.
+func (l *life) resumeAfterRestore(b lifeBackup) {
 	l.confirmClock()
 	l.rack.Heal(l.T)
 	l.tell("the backup of %s is restored", formatSlot(b.slot))

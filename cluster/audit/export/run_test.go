@@ -86,6 +86,25 @@ func TestLyingServer(t *testing.T) {
 	}
 }
 
+// A restore can come before the nodes have signed the end of the tree that an earlier restore, or a year, has closed.
+func TestOlderTreeNeedsNoCheckpointOfItsEnd(t *testing.T) {
+	l := makeLog(t, audittest.Config{Trees: []int64{300, 700}}).Clone()
+	failIfError(t, l.Put("2026", "checkpoint", checkpointAt(t, l, 0, 290)))
+
+	out := filepath.Join(t.TempDir(), "export")
+	done, err := export.Run(t.Context(), l, export.Config{Out: out, Policy: policyOf(t, l)})
+	if err != nil || done.Entries != 1000 {
+		t.Fatalf("%+v, %v", done, err)
+	}
+
+	opened, err := export.Open(out)
+	failIfError(t, err)
+	defer opened.Close()
+	report, err := export.Verify(t.Context(), opened, export.Options{Policy: policyOf(t, l)})
+	failIfError(t, err)
+	report.Close()
+}
+
 // Paths and sizes come from a server's list of trees.
 func TestStrangeTrees(t *testing.T) {
 	l := makeLog(t, audittest.Config{Trees: []int64{300, 700}})

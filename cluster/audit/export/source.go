@@ -91,21 +91,16 @@ func planExport(ctx context.Context, s Source, c Config) (*exportState, error) {
 	}}
 	for k, t := range trees {
 		mt := ManifestTree{Name: t.Name, Origin: t.Origin, First: t.First, Size: t.Size, Minimum: t.Minimum / pruneUnit * pruneUnit}
-		checkpoint, err := s.Read(ctx, t.Name, checkpointName)
+		checkpoint, size, err := fetchCheckpoint(ctx, s, t.Name)
 		switch newest := k == len(trees)-1; {
-		case errors.Is(err, fs.ErrNotExist) && !newest:
+		case err != nil && (newest || !errors.Is(err, fs.ErrNotExist)):
+			return nil, err
+		case newest: // it may have grown since it was listed
+			mt.Checkpoint, mt.Size = sha256Hex(checkpoint), size
+		case size < t.Size: // nobody has signed its end, but the next tree vouches for it
 			checkpoint = nil
-		case err != nil:
-			return nil, fmt.Errorf("reading the checkpoint of tree %s: %w", t.Name, err)
-		case len(checkpoint) > maxCheckpoint:
-			return nil, tooLongFault(t.Name, t.Name+"/"+checkpointName, maxCheckpoint)
 		default:
 			mt.Checkpoint = sha256Hex(checkpoint)
-			if newest { // it may have grown since it was listed
-				if _, mt.Size, _, err = parseUnverifiedCheckpoint(checkpoint); err != nil {
-					return nil, fileFault(t.Name, t.Name+"/"+checkpointName, "%v", err)
-				}
-			}
 		}
 		v.Checkpoints = append(v.Checkpoints, checkpoint)
 		v.Manifest.Trees = append(v.Manifest.Trees, mt)
@@ -124,6 +119,23 @@ func planExport(ctx context.Context, s Source, c Config) (*exportState, error) {
 		return nil, fmt.Errorf("the log can't be exported with these settings: %w", err)
 	}
 	return v, nil
+}
+
+// fetchCheckpoint returns a tree's checkpoint, and the size that it claims.
+func fetchCheckpoint(ctx context.Context, s Source, tree string) (checkpoint []byte, size int64, _ error) {
+	path := tree + "/" + checkpointName
+	checkpoint, err := s.Read(ctx, tree, checkpointName)
+	if err != nil {
+		return nil, 0, fmt.Errorf("reading the checkpoint of tree %s: %w", tree, err)
+	}
+	if len(checkpoint) > maxCheckpoint {
+		return nil, 0, tooLongFault(tree, path, maxCheckpoint)
+	}
+
+	if _, size, _, err = parseUnverifiedCheckpoint(checkpoint); err != nil {
+		return nil, 0, fileFault(tree, path, "%v", err)
+	}
+	return checkpoint, size, nil
 }
 
 // listSignedTrees returns the trees up to the newest that has a checkpoint.

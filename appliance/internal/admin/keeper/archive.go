@@ -38,10 +38,10 @@ func (k *Keeper) InspectArchive(ctx context.Context, db *pgx.Conn, policy *audit
 
 	for _, t := range found.Trees {
 		for _, live := range log.Trees {
-			if isCutByRestore := live.Origin == t.Origin && live.Closed && live.Size < t.Size; !isCutByRestore {
+			if isCutByRestore := live.Origin == t.Origin && live.Closed && live.Signed < t.Size; !isCutByRestore {
 				continue
 			}
-			if t.Extent, err = archive.ArchivedUpTo(ctx, db, t.Origin, live.Size); err != nil {
+			if t.Extent, err = archive.ArchivedUpTo(ctx, db, t.Origin, ProvableSize(live)); err != nil {
 				return nil, err
 			}
 		}

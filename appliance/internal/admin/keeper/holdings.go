@@ -131,8 +131,8 @@ func (h *Holdings) addTree(tree *remoteTree, exports []verifiedExport) error {
 		h.beginning = tree.First + tree.Minimum
 	}
 
-	size := findFirstMissing(mergeSpans(positions), tree.Minimum)
-	if size == tree.Minimum {
+	size := min(findFirstMissing(mergeSpans(positions), tree.Minimum), ProvableSize(tree.LogTree))
+	if size <= tree.Minimum {
 		return nil
 	}
 	root, err := tree.readRootAt(size)
@@ -161,6 +161,15 @@ func (e verifiedExport) findSpanIn(tree *remoteTree) (span, error) {
 		return span{part.From, part.To}, err
 	}
 	return span{}, nil
+}
+
+// ProvableSize returns how much of a tree the cluster can match with a copy, and delete. It needs a checkpoint for
+// both, and the end of a closed tree never gets one if a restore came before the nodes had signed it.
+func ProvableSize(tree wire.LogTree) int64 {
+	if tree.Closed {
+		return tree.Signed
+	}
+	return tree.Size
 }
 
 // needsCopy reports whether a tree has entries that can be deleted, now or later.
