@@ -24,7 +24,7 @@ import (
 
 var recordTo = flag.String("record-sealed", "", "write the JSON of each sealed type into this folder")
 
-const sealedRecordsFolder = "testdata/sealed-1.10.0"
+const sealedRecordsFolder = "testdata/sealed-1.11.0"
 
 // sealedTypes has each type that travels in a cookie, a form, a link, a token or a page's address, by its record's name.
 var sealedTypes = map[string]any{
@@ -84,15 +84,8 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 }
 
 // displayOnlyFields are newer than the last release. They decide what a page shows, and nothing else.
-var displayOnlyFields = map[string][]string{
-	"device-step":  {"Step.SentTo"},
-	"flash":        {"Field"},
-	"kept-page":    {"Said.Field"},
-	"logout":       {"IsAnonymous"},
-	"step":         {"SentTo"},
-	"step-page":    {"SentTo", "Way"},
-	"waiver-offer": {"Step.SentTo"},
-}
+// An entry has the record's name and the fields' paths, such as "kept-page": {"Said.Field"}.
+var displayOnlyFields = map[string][]string{}
 
 // deleteField deletes a field from decoded JSON. The path has dots between its names.
 func deleteField(value any, path string) {
