@@ -189,7 +189,13 @@ func (s *site) serveCommand(id string) string {
 
 // restartOtherNode starts a node that is a process again, with the site's present programs.
 func (s *site) restartOtherNode(id string) {
-	s.do(id, "kill $(<pid) && tail -f --pid $(<pid) /dev/null")
+	s.stopOtherNode(id)
+	s.resumeOtherNode(id)
+}
+
+func (s *site) stopOtherNode(id string) { s.do(id, "kill $(<pid) && tail -f --pid $(<pid) /dev/null") }
+
+func (s *site) resumeOtherNode(id string) {
 	s.start(id, s.serveCommand(id))
 	await(s.t, func() error { return s.start(id, "strongroom health --config node.toml").Wait() })
 }
