@@ -208,10 +208,10 @@ func (c *Client) ReportDirectory(ctx context.Context, account string, r wire.Dir
 }
 
 // DismissWarnings dismisses the warnings that the owner has caused. Show the owner all open warnings, and warned_since.
-// If they were all the owner's doing, finish a sign-in with the purpose change, and name it in Step-Up. Its factor must
-// be older than warned_since. In a keys-only account, a passkey has to sign the action dismiss_warnings. The warnings
-// then no longer make a password change revoke trusted browsers and app passwords. A suspension or a disabling still
-// does. If no warning is open, nothing changes. It needs feature level 9.
+// If they were all the owner's doing, finish a new sign-in with the purpose change, and name it in Step-Up. Its factor
+// must be older than warned_since. In a keys-only account, a passkey has to sign the action dismiss_warnings. The
+// warnings then no longer make a password change revoke trusted browsers and app passwords. A suspension or a disabling
+// still does. If no warning is open, nothing changes. It needs feature level 9.
 func (c *Client) DismissWarnings(ctx context.Context, account string, r wire.WarningDismissal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/warning-dismissals", r, account)
 }

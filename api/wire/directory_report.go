@@ -12,9 +12,9 @@ type DirectoryReport struct {
 
 // PasswordWatch says which password changes in your directory the cluster needs to hear of.
 type PasswordWatch struct {
-	// Report a change that is later than this.
+	// Report a change that is later than this. After a restore, it is in 1970 until the last change has been reported.
 	ChangedAfter time.Time `json:"changed_after"`
-	// The account has had a warning, a suspension or a disabling. The next password change revokes its trusted browsers
-	// and app passwords.
+	// The account has had a warning, a suspension or a disabling, or a restore may have lost one. The next password change
+	// revokes its trusted browsers and app passwords.
 	AtRisk bool `json:"at_risk,omitzero"`
 }

@@ -177,7 +177,8 @@ func appendState(b []byte, v *State) []byte {
 		v.Risk.Blocked != 0 ||
 		v.Risk.SeenDisabled != 0 ||
 		v.Risk.Stolen != nil ||
-		v.Risk.LostUntil != 0 {
+		v.Risk.LostUntil != 0 ||
+		v.Risk.AwaitsPasswordDate {
 		b = appendRisk(m.Key(b, 60), &v.Risk)
 	}
 	if v.KeyVersions.Present != 0 ||
@@ -1949,6 +1950,9 @@ func appendRisk(b []byte, v *Risk) []byte {
 	if v.LostUntil != 0 {
 		b = fastcbor.AppendInt(m.Key(b, 5), &v.LostUntil)
 	}
+	if v.AwaitsPasswordDate {
+		b = fastcbor.AppendBool(m.Key(b, 6), &v.AwaitsPasswordDate)
+	}
 	return m.End(b)
 }
 
@@ -1965,6 +1969,8 @@ func readRisk(r *fastcbor.Reader, v *Risk) {
 			fastcbor.ReadSlice(r, &v.Stolen, func(r *fastcbor.Reader, e *string) { fastcbor.ReadText(r, e) })
 		case 5:
 			fastcbor.ReadInt(r, &v.LostUntil)
+		case 6:
+			fastcbor.ReadBool(r, &v.AwaitsPasswordDate)
 		default:
 			r.GiveUp()
 		}

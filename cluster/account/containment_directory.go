@@ -26,7 +26,7 @@ func (q *ReportDirectory) fingerprint() (kind uint8, about uint64) {
 // HasNews reports whether the command could change the account. A node proposes it only then. Otherwise, a leaver's
 // phone that keeps asking for the Wi-Fi would fill the log.
 func (q *ReportDirectory) HasNews(state *State, now Time) bool {
-	return q.isNewDisabling(state) || q.isNewPassword(state, now)
+	return q.isNewDisabling(state) || q.isNewPassword(state, now) || q.isAwaitedOldPassword(state)
 }
 
 // isNewDisabling is false if nothing has happened to the account since the last such report.
@@ -41,6 +41,11 @@ func (q *ReportDirectory) isNewPassword(state *State, now Time) bool {
 	return settled != 0 && q.PasswordChanged > settled && q.PasswordChanged <= now+directoryClockSkew
 }
 
+// isAwaitedOldPassword reports whether this is the first report since a restore, and shows no change that is lost.
+func (q *ReportDirectory) isAwaitedOldPassword(state *State) bool {
+	return state.Risk.AwaitsPasswordDate && q.PasswordChanged != 0 && q.PasswordChanged <= state.Risk.Settled
+}
+
 func (q *ReportDirectory) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if policy.Level < LevelContainment {
 		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
@@ -53,6 +58,9 @@ func (q *ReportDirectory) decide(policy Policy, prev *State, cmd *Command) Decis
 	if q.Disabled {
 		news, next.Risk.SeenDisabled = append(news, "user disabled"), next.Time
 		decision.revokeAccess(policy, cmd, prev, eventDisabledUser, "")
+	}
+	if q.isAwaitedOldPassword(next) {
+		news, next.Risk.AwaitsPasswordDate = append(news, "same password as before the restore"), false
 	}
 	if q.isNewPassword(next, next.Time) {
 		news = append(news, "password changed")

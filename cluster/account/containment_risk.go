@@ -20,6 +20,9 @@ type Risk struct {
 	// LostUntil is the end of the gap of the last restore. A password change until then may have answered a warning that is
 	// lost, and have revoked an intruder's app password.
 	LostUntil Time `cbor:"5,keyasint,omitempty"`
+	// AwaitsPasswordDate is true from a restore until a connector reports when the password was last changed. A directory
+	// shows only the newest change, so until then any change may hide one in the gap.
+	AwaitsPasswordDate bool `cbor:"6,keyasint,omitempty"`
 }
 
 const (
@@ -106,12 +109,12 @@ func (s *State) settlePasswordChange(policy Policy, changed Time, routine securi
 	latest, since := changed+directoryClockSkew, s.AtRiskSince()
 	s.clearWarnings(min(latest, s.Time))
 
-	wasInGap := changed <= s.Risk.LostUntil
-	s.Risk.LostUntil = 0
-	if wasInGap && since > latest { // the later warning still waits for its own change
+	mayBeInGap := changed <= s.Risk.LostUntil || s.Risk.AwaitsPasswordDate
+	s.Risk.LostUntil, s.Risk.AwaitsPasswordDate = 0, false
+	if mayBeInGap && since > latest { // the later warning still waits for its own change
 		return eventPasswordChangeAtRisk
 	}
-	if !wasInGap && (since == 0 || since > latest) {
+	if !mayBeInGap && (since == 0 || since > latest) {
 		return routine
 	}
 

@@ -98,6 +98,7 @@ func (w stockedWorld) play(events string) {
 		"change an hour ago":   changedAgo(hour),
 		"change two days ago":  changedAgo(48 * hour),
 		"change next week":     changedAgo(-7 * 24 * hour),
+		"unchanged password":   changedAgo(30 * 24 * hour),
 		"portal change":        func() { w.want(Done, w.changePassword(ChangePassword{})) },
 
 		"disabling with a change": func() { report(ReportDirectory{Disabled: true, PasswordChanged: w.now - hour}) },
@@ -130,9 +131,14 @@ func TestEachEventEndsWhatItShouldAndNoMore(t *testing.T) {
 		LevelLostWarnings: { // a restore ends everything but app passwords
 			"idle week, restore":                     "app-password",
 			"idle week, restore, change an hour ago": "",
-			"idle week, restore, change":             "app-password",
+			"idle week, restore, change":             "", // it may hide one in the gap
 			"idle week, restore, portal change":      "", // as always
 
+			"idle week, restore, unchanged password":                           "app-password",
+			"idle week, restore, unchanged password, change":                   "app-password",
+			"idle week, restore, unchanged password, change an hour ago":       "", // the first replica lagged
+			"idle week, restore, change next week, change":                     "",
+			"idle week, restore, change, new app password, change":             "app-password",
 			"idle week, change, restore, change an hour ago":                   "app-password", // a replica lags
 			"idle week, restore, change an hour ago, new app password, change": "app-password",
 		},

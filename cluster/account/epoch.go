@@ -63,7 +63,7 @@ func (s *State) Enter(epoch Epoch) *State {
 	next.SignIns, next.Browsers, next.Invitation, next.Pass = nil, Browsers{}, Invitation{}, Pass{}
 	next.Access = Access{Next: s.Access.Next}
 	if epoch.DoubtsPasswordChanges && next.hasPausableAccess() {
-		next.Risk.LostUntil = epoch.Gap
+		next.Risk.LostUntil, next.Risk.AwaitsPasswordDate = epoch.Gap, true
 	}
 	// any may have been used. The account stays closed
 	if next.BackupCodes.Left = nil; s.hasFactor() && !next.hasFactor() {

@@ -34,7 +34,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.Channels.Unanswered = slices.Repeat([]Prompt{{id, at, true}}, MaxPrompts)
 	s.Access.Recovery = Recovery{ID: id, Nonce: zeros(NonceSize), Started: at, Phone: id}
 	s.Access.Grants = slices.Repeat([]Grant{{GrantReset, id, zeros(GrantSize), at}}, 2)
-	s.Risk = Risk{at, at, at, slices.Repeat([]string{id}, MaxBrowsers+MaxAppPasswords+MaxCredentials), at}
+	s.Risk = Risk{at, at, at, slices.Repeat([]string{id}, MaxBrowsers+MaxAppPasswords+MaxCredentials), at, true}
 	s.Suspensions = slices.Repeat([]Suspension{{id, at}}, maxSuspensions)
 	s.EndedProofs = EndedProofs{1 << 40, slices.Repeat([]EndedCredentialProofs{{id, 1 << 40}}, maxSuspensions)}
 	s.WrongTexts = slices.Repeat([]WrongText{{zeros(RepeatSize), Wrong, 1 << 40, 1 << 31}}, MaxWrongTexts)

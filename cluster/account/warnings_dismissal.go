@@ -1,6 +1,9 @@
 package account
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // LevelDismissals is the feature level from which the owner can dismiss warnings. From it on, a node may propose
 // DismissWarnings, and a challenge with its action.
@@ -56,6 +59,8 @@ func (q *DismissWarnings) findOutcome(policy Policy, prev *State, cmd *Command) 
 		return StepUp
 	case q.Version != prev.WarningsVersion():
 		return WarningsChanged
+	case prev.Warnings.hasOpenOneAfter(prev.SignIn(q.SignIn).Ended): // the owner gave that proof without knowing of it
+		return StepUp
 	}
 
 	switch since := prev.findFactorSince(prev.SignIn(q.SignIn).Prover()); {
@@ -90,6 +95,10 @@ func (s *State) findFactorSince(id string) Time {
 		return s.BackupCodes.Added
 	}
 	return 0
+}
+
+func (w *Warnings) hasOpenOneAfter(at Time) bool {
+	return slices.ContainsFunc(w.List, func(x Warning) bool { return x.isOpen() && x.Time > at })
 }
 
 // dismissAll dismisses the open warnings. The wrong codes until now no longer count towards the next one.

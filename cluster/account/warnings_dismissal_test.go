@@ -165,6 +165,11 @@ func TestDismissalNeedsAFreshStepUp(t *testing.T) {
 		"an open one":         func(w *world) string { w.challenged("proof", ""); return "proof" },
 		"an ordinary sign-in": func(w *world) string { w.verified("proof"); return "proof" },
 		"an old one":          func(w *world) string { w.signsIn("proof", ForChange); w.now += hour; return "proof" },
+		"one from before the last warning": func(w *world) string {
+			w.signsIn("proof", ForChange)
+			w.causeWarning()
+			return "proof"
+		},
 		"an unsigned one where they are signed": func(w *world) string {
 			w.policy.SignedStepUps = true
 			return w.stepUpWithPhone()

@@ -44,5 +44,8 @@ func wirePasswordWatch(state *account.State) *wire.PasswordWatch {
 	if state.Risk.Settled == 0 {
 		return nil
 	}
+	if state.Risk.AwaitsPasswordDate {
+		return &wire.PasswordWatch{ChangedAfter: node.Moment(1), AtRisk: true} // which asks for any date
+	}
 	return &wire.PasswordWatch{ChangedAfter: node.Moment(state.Risk.Settled), AtRisk: state.AtRiskSince() != 0}
 }

@@ -9,7 +9,7 @@ import (
 
 var dismissWarningsOperation = newOperation("POST /v1/accounts/{account}/warning-dismissals", enroller,
 	"dismiss-warnings", "Dismiss the warnings that the owner has caused", `
-Show the owner all open warnings, and warned_since. If they were all the owner's doing, finish a sign-in with the
+Show the owner all open warnings, and warned_since. If they were all the owner's doing, finish a new sign-in with the
 purpose change, and name it in Step-Up. Its factor must be older than warned_since. In a keys-only account, a passkey
 has to sign the action dismiss_warnings.
 

@@ -31,7 +31,7 @@ func describeRestoreEffects(e account.Epoch, now time.Time) []string {
 		"This wait begins at the restored node's first start, so a later start moves these times.",
 		"Before that, a code gets the answer too_soon, which isn't charged. A token whose clock is slow needs that much longer.",
 		"Codes that are sent to a phone or a device, and app passwords, work at once.",
-		"Users who changed their password in the lost period lose their app passwords, because they may have had an intruder.",
+		"Users whose directory password changed in the lost period lose their app passwords: they may have had an intruder.",
 		"One wrong code locks an account for a minute, until its owner has signed in once.",
 		fmt.Sprintf("The owner of an HOTP token presses its button %d times, and then types a code.", account.GapCounters),
 		"It takes as many presses again for each earlier restore of the same state, and for each abandoned text.",
