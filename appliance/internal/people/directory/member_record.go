@@ -1,10 +1,13 @@
 package directory
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -22,6 +25,13 @@ type memberRecord struct {
 	Version string   `json:"version"`      // changes with the group, and with those in it; empty while it is missing
 	// CheckedAt is when this connector last listed the members, or confirmed that the group is still missing.
 	CheckedAt time.Time `json:"checked_at"`
+	// Checksum shows damage that leaves the file readable. A lost or changed id would let that member in.
+	Checksum string `json:"checksum"`
+}
+
+func (r *memberRecord) computeChecksum() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %s", r.SID, strings.Join(r.Members, " ")))
+	return hex.EncodeToString(sum[:])
 }
 
 const (
@@ -36,7 +46,7 @@ func (m *groupMemory) pathOfMembers(id string) string {
 	return filepath.Join(filepath.Dir(m.path), "group-"+id+".json")
 }
 
-// loadMembers returns nil if a group has no record that can be read.
+// loadMembers returns nil if a group has no record, or a damaged one.
 func (m *groupMemory) loadMembers(id string) *memberRecord {
 	if m.path == "" {
 		return nil
@@ -44,7 +54,7 @@ func (m *groupMemory) loadMembers(id string) *memberRecord {
 
 	var record memberRecord
 	content, err := textfile.ReadBytes(m.pathOfMembers(id), maxGroupsFileSize)
-	if err != nil || json.Unmarshal(content, &record) != nil {
+	if err != nil || json.Unmarshal(content, &record) != nil || record.Checksum != record.computeChecksum() {
 		return nil
 	}
 	return &record
@@ -58,6 +68,9 @@ func (m *groupMemory) saveMembers(id string, record *memberRecord) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	if record != nil {
+		record.Checksum = record.computeChecksum()
+	}
 	content, err := json.Marshal(record)
 	if record == nil || err != nil || durable.WriteFile(m.pathOfMembers(id), content, 0o600) != nil {
 		_ = durable.Remove(m.pathOfMembers(id))

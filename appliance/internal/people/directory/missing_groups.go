@@ -42,9 +42,9 @@ func (d *Directory) findFate(conn *ldap.Conn, name string, mayBeEmpty []string) 
 	last := d.memory.lastSighting(name)
 	switch {
 	case IsGroupID(name):
-		fate := groupFate{
-			countsAsEmpty: last.IsEmpty || slices.Contains(mayBeEmpty, name),
-			record:        d.memory.recallMembersOfMissing(name, time.Now()),
+		fate := groupFate{countsAsEmpty: last.IsEmpty || slices.Contains(mayBeEmpty, name)}
+		if last.DN != "" { // without it, the members of a recreated group couldn't be found
+			fate.record = d.memory.recallMembersOfMissing(name, time.Now())
 		}
 		if fate == (groupFate{}) {
 			return fate, nil

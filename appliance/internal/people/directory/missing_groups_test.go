@@ -219,6 +219,30 @@ func TestDirectoryRestrictsOnlyTheRecordedMembersOfADeletedGroup(t *testing.T) {
 	expectOwnStanding(t, restarted, "cy", id, GroupMissing)
 }
 
+func TestOpenLDAPDamagedRecordsLetNoMemberOfADeletedGroupIn(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]string{
+		"the last name is lost": "rm groups.json",
+		"a key is misspelt":     "sed -i s/members/membars/ group-*.json",
+		"an id has changed":     `sed -i 's/\["./["x/' group-*.json`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			server, folder := rig.StartOpenLDAP(t, "overlay memberof"), t.TempDir()
+			server.Add("ann", "ben")
+			server.AddGroup("Blocked", "ann")
+			id := server.ID("Blocked")
+			checkGroup(t, openRecording(t, server, folder), id, Restricts)
+			server.Delete("Blocked")
+			server.AddGroup("Blocked", "ben")
+
+			rig.Shell(t, folder, damage)
+			restarted := openRecording(t, server, folder)
+			expectOwnStanding(t, restarted, "ann", id, GroupMissing)
+			expectOwnStanding(t, restarted, "ben", id, GroupMissing)
+		})
+	}
+}
+
 func TestOpenLDAPRecordsNoMembersWhoseEntriesLackTheGroup(t *testing.T) {
 	t.Parallel()
 	for name, settings := range map[string]string{
