@@ -35,6 +35,7 @@ type Apply struct {
 	closings        []closing
 	leftovers       instances
 	departed        []string  // the clients that apply suspends last, because their servers have left the file
+	departedFirst   []string  // those among such clients that apply suspends before anything opens
 	suspendsLeavers *instance // the synchronisation that does so before anything opens; nil: none
 	mayOpenAccounts bool      // the new synchronisation creates or resumes accounts, or that isn't known
 }
@@ -270,6 +271,9 @@ func (a *Apply) makeChanges(ctx context.Context, result *Result) (err error) {
 		return err
 	}
 	if err := r.stage(ctx, a.changed); err != nil {
+		return err
+	}
+	if err := r.suspendClients(ctx, a.departedFirst); err != nil {
 		return err
 	}
 	if commands, err := a.closeFirst(ctx); err != nil || commands != nil {

@@ -74,7 +74,7 @@ func TestRuleStaysWhileAServerOutsideTheFileIsAdmitted(t *testing.T) {
 	f := newGuardedFile()
 	f.RADIUSServers = []string{"b"}
 	s := startSite(t, f, "")
-	s.mustFail(newFileWithout(gatewayNames...), Apply{}, "add --open radius-b")
+	s.mustFail(newFileWithout(gatewayNames...), Apply{}, "add --allow-pause")
 
 	s.suspendClient("verifier/radius-b")
 	s.applyWhole(newFileWithout(gatewayNames...))
@@ -90,9 +90,10 @@ func TestNoAccountOpensWhileAServerOutsideTheFileIsAdmitted(t *testing.T) {
 
 	f.RADIUSServers, f.Accounts = []string{"a"}, "All"
 	delete(f.Applications, "switches")
-	s.mustFail(f, Apply{}, "add --open radius-b")
+	s.mustFail(f, Apply{}, "add --allow-pause")
 
-	s.suspendClient("verifier/radius-b")
+	s.mustRun(f, Apply{AllowPause: true}, "first SUSPEND")
+	s.requireSuspendedClients("radius-b")
 	s.applyWhole(f)
 	s.requireAdmitted("switches", "")
 	s.requireAdmitted("vpn", "ann ben ida")

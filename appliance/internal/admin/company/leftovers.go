@@ -13,7 +13,7 @@ import (
 
 // A leftover is a connector of the tenant that has left the file, on a server that is still in it. Apply removes it.
 // It can't reach a server that has left the file altogether. It suspends that one's clients last, so that no sign-in
-// waits for an approval, and keeps the policy from opening for it meanwhile.
+// waits for an approval. If the change could open that server for more people, it suspends them first.
 
 // findLeftovers looks at the other connectors that setup or apply has installed on the file's servers.
 func (a *Apply) findLeftovers(ctx context.Context, result *Result) {
@@ -111,14 +111,22 @@ func (a *Apply) guardOutsiders(result *Result) {
 		mayAdmitMore := isEntrance && (change.mayOpenAnything() || a.mayOpenAccounts) ||
 			isBound && change.mayLoosenRules()
 		mayOpen := mayAdmitMore || change.mayOpenByBinding(name)
-		if mayOpen {
+		isDeparting := r.hasLeftFile(identity) && !slices.Contains(a.Open, name)
+		if mayOpen && !isDeparting {
 			result.addChange("cluster: OPEN %s: it isn't in the file, and may admit more people after this change. "+
 				"If it has left, first run %s", name, suspend)
 			a.needDoor(name, result)
 		}
 
 		switch {
-		case r.hasLeftFile(identity) && !slices.Contains(a.Open, name):
+		case isDeparting && mayOpen:
+			result.addChange("cluster: first SUSPEND %s, which has left the file, and could admit more people after "+
+				"this change. Sign-ins that still use it PAUSE. To run it by hand instead, add --open %s", identity, name)
+			a.departedFirst = append(a.departedFirst, identity)
+			if !a.AllowPause {
+				result.needFlag(pauseFlag)
+			}
+		case isDeparting:
 			result.addChange("cluster: SUSPEND %s, which has left the file. To run it by hand instead, add --open %s",
 				identity, name)
 			a.departed = append(a.departed, identity)

@@ -139,6 +139,11 @@ func (h *history) runUntilDone(f companyFile) {
 
 	for {
 		_, printed, err := h.runAs("alice", f, a)
+		if strings.Contains(printed, "radius-b. Stop its service") {
+			h.checkNobodyElseGetsIn("the suspension of b")
+			h.scrapServerB()
+		}
+
 		switch {
 		case err == nil:
 			return

@@ -30,15 +30,22 @@ func (r *run) hasLeftFile(identity string) bool {
 	return slices.ContainsFunc(parts, isNamedAfter) && slices.ContainsFunc(r.instances, listsClient)
 }
 
-// suspendDeparted suspends the clients that have left the file, and then updates the rosters. In the other order, an
-// interrupted run would forget them.
-func (a *Apply) suspendDeparted(ctx context.Context) error {
-	r := a.run
-	for _, identity := range a.departed {
+func (r *run) suspendClients(ctx context.Context, identities []string) error {
+	for _, identity := range identities {
 		if err := r.restrictClient(ctx, "suspend-client", identity); err != nil {
 			return err
 		}
 		r.Say("suspended %s. Stop its service on its server", identity)
+	}
+	return nil
+}
+
+// suspendDeparted suspends the clients that have left the file, and then updates the rosters. In the other order, an
+// interrupted run would forget them.
+func (a *Apply) suspendDeparted(ctx context.Context) error {
+	r := a.run
+	if err := r.suspendClients(ctx, a.departed); err != nil {
+		return err
 	}
 
 	var roster []string

@@ -64,6 +64,21 @@ func TestServerThatIsRunByHandStaysAdmitted(t *testing.T) {
 	s.requireSuspendedClients()
 }
 
+func TestFlagsThatThePlanAsksForKeepItsSuspension(t *testing.T) {
+	f := newGuardedFile()
+	f.RADIUSServers = []string{"a", "b"}
+	s := startSite(t, f, "")
+	f.RADIUSServers, f.Rules = []string{"a"}, nil
+
+	plan := s.mustRun(f, Apply{IsDryRun: true}, "first SUSPEND")
+	if slices.Contains(plan.NeededFlags, "--open radius-b") || !slices.Contains(plan.NeededFlags, pauseFlag) {
+		t.Fatalf("the plan asks for %q", plan.NeededFlags)
+	}
+
+	s.mustRun(f, Apply{AllowPause: true, Open: []string{"radius-a"}})
+	s.requireSuspendedClients("radius-b") // before anybody has approved the looser policy
+}
+
 func TestApplyWithoutChangesWritesTheRosters(t *testing.T) {
 	s, withoutB := startSiteWithTwoRADIUSServers(t)
 	s.forgetRosters()
