@@ -46,7 +46,7 @@ var fixtures = map[string]struct {
 	"release-1.8.0.tar.gz":      {6, "eb16c988d269ce0126d1789a58f46030994f86e1060d72fb8c480ce6625c41a1"},
 	"release-1.9.0.tar.gz":      {7, "70145a14ff3dcc5cfbed6775f4f22c4aec08c39040fa90bce2da96f086eb4577"},
 	"release-1.10.0.tar.gz":     {8, "a0aa121eb25465427dd4ef9a26c3ba1d60184a323eb716fc9b55d4740b8b2c91"},
-	"release-1.11.0.tar.gz":     {9, "a15866b1441465934cfa12b80a2efaeaf48f44ba5071ab12770378586b246d9f"},
+	"release-1.11.0.tar.gz":     {9, "ad2e3c1eeee8352a825b28fd1de498cafa99c721de6e16f0067e411d349e070b"},
 }
 
 // recordedAt has the time at which each fixture runs: a minute or two after it was written.
@@ -61,7 +61,7 @@ var recordedAt = map[string]string{
 	"release-1.8.0.tar.gz":      "2026-12-29T06:33:00Z",
 	"release-1.9.0.tar.gz":      "2026-12-31T11:49:00Z",
 	"release-1.10.0.tar.gz":     "2027-01-04T09:47:00Z",
-	"release-1.11.0.tar.gz":     "2027-01-05T14:13:00Z",
+	"release-1.11.0.tar.gz":     "2027-01-05T16:36:00Z",
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {

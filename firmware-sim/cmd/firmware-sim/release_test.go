@@ -26,7 +26,7 @@ var recordedAt = map[string]string{
 	"run-1.8.0.tar.gz":  "2026-12-29T06:39:00Z",
 	"run-1.9.0.tar.gz":  "2026-12-31T11:59:00Z",
 	"run-1.10.0.tar.gz": "2027-01-04T09:48:00Z",
-	"run-1.11.0.tar.gz": "2027-01-05T14:15:00Z",
+	"run-1.11.0.tar.gz": "2027-01-05T16:37:00Z",
 }
 
 // programsVariable names the folder of the programs for the processes of rig.RunAt, which would build them again.

@@ -23,7 +23,7 @@ import (
 var tpmFixtures = map[string]string{
 	"tpm-1.9.0.tar.gz":  "ddc1d9e99881c4f3a796bb747bace2e3ec861995e9b67b7e4974e70ec564730f",
 	"tpm-1.10.0.tar.gz": "0525686ece10ebd3f3eddb73ea93ff4eac2b64cc8efb71b5dc58f8f39a34bb10",
-	"tpm-1.11.0.tar.gz": "e2dda398c4e2a84c21256205f1d72aa55f330efc5ed78a3f57d7ecbc5af62428",
+	"tpm-1.11.0.tar.gz": "2bd7b476eaca813481805537f422d4cab7dd98570c96fb1c499e83891e8b24b5",
 }
 
 // Each fixture is recorded under a shifted clock, because only old entries of the log can be deleted.
