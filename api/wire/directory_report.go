@@ -14,7 +14,7 @@ type DirectoryReport struct {
 type PasswordWatch struct {
 	// Report a change that is later than this. After a restore, it is in 1970 until the last change has been reported.
 	ChangedAfter time.Time `json:"changed_after"`
-	// The account has had a warning, a suspension or a disabling, or a restore may have lost one. The next password change
-	// revokes its trusted browsers and app passwords.
+	// The account has had a warning, a suspension or a disabling, or a restore may have lost one. The next password
+	// change revokes its trusted browsers and app passwords.
 	AtRisk bool `json:"at_risk,omitzero"`
 }

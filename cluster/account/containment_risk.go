@@ -20,8 +20,8 @@ type Risk struct {
 	// LostUntil is the end of the gap of the last restore. A password change until then may have answered a warning that is
 	// lost, and have revoked an intruder's app password.
 	LostUntil Time `cbor:"5,keyasint,omitempty"`
-	// AwaitsPasswordDate is true from a restore until a connector reports when the password was last changed. A directory
-	// shows only the newest change, so until then any change may hide one in the gap.
+	// AwaitsPasswordDate is true from a restore until a connector reports when the password was last changed. A
+	// directory shows only the newest change, so until then any change may hide one in the gap.
 	AwaitsPasswordDate bool `cbor:"6,keyasint,omitempty"`
 }
 

@@ -121,7 +121,8 @@ func (a *Apply) guardOutsiders(result *Result) {
 		switch {
 		case isDeparting && mayOpen:
 			result.addChange("cluster: first SUSPEND %s, which has left the file, and could admit more people after "+
-				"this change. Sign-ins that still use it PAUSE. To run it by hand instead, add --open %s", identity, name)
+				"this change. Sign-ins that still use it PAUSE. To run it by hand instead, add --open %s",
+				identity, name)
 			a.departedFirst = append(a.departedFirst, identity)
 			if !a.AllowPause {
 				result.needFlag(pauseFlag)
