@@ -13,6 +13,7 @@ type DirectoryReport struct {
 // PasswordWatch says which password changes in your directory the cluster needs to hear of.
 type PasswordWatch struct {
 	// Report a change that is later than this. After a restore, it is in 1970 until the last change has been reported.
+	// For a password without a date, then report 1970-01-01T00:00:01Z.
 	ChangedAfter time.Time `json:"changed_after"`
 	// The account has had a warning, a suspension or a disabling, or a restore may have lost one. The next password
 	// change revokes its trusted browsers and app passwords.

@@ -16,8 +16,8 @@ func TestPasswordChangeAfterARestoreIsRoutineOnlyIfTheOldPasswordWasSeen(t *test
 	t.Parallel()
 	r := keptRack{Rack: openOwnRack(t, firmwaresim.Config{Nodes: 1}), t: t, dir: t.TempDir()}
 	tenant := r.Tenant(t)
-	seen, unseen := tenant.Person(), tenant.Person()
-	for _, p := range []rig.Person{seen, unseen} {
+	seen, undated, unseen := tenant.Person(), tenant.Person(), tenant.Person()
+	for _, p := range []rig.Person{seen, undated, unseen} {
 		p.Device()
 		p.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}})
 	}
@@ -32,11 +32,14 @@ func TestPasswordChangeAfterARestoreIsRoutineOnlyIfTheOldPasswordWasSeen(t *test
 	if watch := fetchAccount(t, seen).PasswordWatch; watch.AtRisk || lastYear.After(watch.ChangedAfter) {
 		t.Fatalf("connectors would keep reporting the old password: %+v", watch)
 	}
+	reportPasswordChange(t, undated, time.Unix(1, 0))
 
 	afterTheGap := time.Now().Add(4 * time.Minute) // a directory's clock may be this far ahead
-	reportPasswordChange(t, seen, afterTheGap)
-	if left := fetchAccount(t, seen).Credentials; len(left) != 2 {
-		t.Errorf("a routine change leaves %+v, want the device and the app password", left)
+	for _, p := range []rig.Person{seen, undated} {
+		reportPasswordChange(t, p, afterTheGap)
+		if left := fetchAccount(t, p).Credentials; len(left) != 2 {
+			t.Errorf("a routine change leaves %+v, want the device and the app password", left)
+		}
 	}
 
 	reportPasswordChange(t, unseen, afterTheGap)

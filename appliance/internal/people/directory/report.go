@@ -16,6 +16,10 @@ import (
 // disabledReportTimeout bounds the report of a user who is rejected in any case.
 const disabledReportTimeout = 2 * time.Second
 
+// undatedPasswordTime stands for a password without a date, as a user's first one in OpenLDAP is. It is earlier than
+// every change, so the cluster asks for it only after a restore. Without that report, the next change isn't routine.
+var undatedPasswordTime = time.Unix(1, 0)
+
 // MeansDisabled reports whether the user's entry says that they are disabled, or past their end date. A missing entry
 // doesn't count: a replica may lag, or a permission may be wrong.
 func (r Refusal) MeansDisabled() bool { return r == ErrDisabled || r == ErrEnded }
@@ -52,7 +56,12 @@ func (p Person) findUnreportedChange(watch *wire.PasswordWatch, now time.Time) t
 	}
 
 	changed, _ := parsePasswordSet(p.PasswordSet)
-	if p.PasswordSet == mustChangeMark && watch.AtRisk { // Active Directory doesn't date a temporary password
+	switch {
+	case p.DN == "": // a missing entry says nothing about the password
+		return time.Time{}
+	case p.PasswordSet == "":
+		changed = undatedPasswordTime
+	case p.PasswordSet == mustChangeMark && watch.AtRisk: // Active Directory doesn't date a temporary password
 		changed = now
 	}
 	if changed = changed.Truncate(time.Millisecond); !changed.After(watch.ChangedAfter) {

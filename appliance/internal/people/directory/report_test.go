@@ -11,6 +11,7 @@ func TestOnlyPasswordChangesThatTheClusterAsksForAreReported(t *testing.T) {
 	known := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	now := known.Add(time.Hour)
 	calm, atRisk := &wire.PasswordWatch{ChangedAfter: known}, &wire.PasswordWatch{ChangedAfter: known, AtRisk: true}
+	restored := &wire.PasswordWatch{ChangedAfter: time.UnixMilli(1), AtRisk: true}
 
 	for name, c := range map[string]struct {
 		passwordSet string
@@ -25,9 +26,16 @@ func TestOnlyPasswordChangesThatTheClusterAsksForAreReported(t *testing.T) {
 		"an older cluster":                        {"20260101000100Z", nil, time.Time{}},
 		"a temporary password":                    {mustChangeMark, calm, time.Time{}},
 		"a temporary password after a suspension": {mustChangeMark, atRisk, now},
+		"an old password after a restore":         {"20260101000000Z", restored, known},
+		"an undated password after a restore":     {"", restored, undatedPasswordTime},
 	} {
-		if got := (Person{PasswordSet: c.passwordSet}).findUnreportedChange(c.watch, now); !got.Equal(c.want) {
+		person := Person{DN: "uid=ann,dc=example", PasswordSet: c.passwordSet}
+		if got := person.findUnreportedChange(c.watch, now); !got.Equal(c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+
+	if got := (Person{}).findUnreportedChange(restored, now); !got.IsZero() {
+		t.Errorf("a missing entry after a restore: got %v, want no report", got)
 	}
 }
