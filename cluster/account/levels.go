@@ -1,5 +1,8 @@
 package account
 
+// NewestLevel is the feature level of this release's rules. Tests run it, unless they are about replay or upgrades.
+const NewestLevel = 10
+
 // The feature levels from which rules hold. Compare them with Policy.Level: older commands are decided by the rules of their time.
 const (
 	levelRemovalKeepsAttempts    = 2 // removing the last seed gives no new guesses while another factor is left

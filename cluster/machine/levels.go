@@ -39,9 +39,14 @@ import (
 //	   applications out. New backup codes end what the old ones have authorised, and the first factor ends all that
 //	   needed no proof. A tenant can enforce step-ups. Officers sign a support case. The state records
 //	   the use of operators' keys, and which nodes write backups off the nodes
+//	10 has the rules of level 9
 //
-// Only a test changes it, to have the program of an earlier release.
-var Known uint32 = 9
+// Only a test changes it, to have the program of the last release.
+var Known uint32 = account.NewestLevel
+
+// Floor is the lowest feature level at which a node serves: that of the last release. Below it, a node only votes,
+// applies commands and raises the level. So code outside this package and package account knows no lower level.
+const Floor = 9
 
 // The feature levels from which rules hold. Pass them to State.AtLeast: older commands are decided by the rules of their time.
 const (

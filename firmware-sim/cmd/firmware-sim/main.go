@@ -17,7 +17,7 @@ import (
 )
 
 // version repeats the one in appliance/internal/base/release, which only appliance may import. The linker can replace it.
-var version = "1.11.0"
+var version = "1.12.0"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -5,4 +5,4 @@ package release
 // `go test ./tests -run Version`: it names each file that has to repeat the number.
 //
 // It is a constant, because `-ldflags "-X main.version=..."` only replaces a variable that starts as one.
-const Version = "1.11.0"
+const Version = "1.12.0"
