@@ -43,16 +43,16 @@ func TestTwoBuildsHaveTheSameBytes(t *testing.T) {
 const traces = `cat /etc/passwd /etc/group; cat /proc/[0-9]*/comm 2>/dev/null | grep strongroom || true
 	find / /run -xdev \( -path /var/lib/dpkg -o -path '/var/*/apt' -o -path /var/log/journal -o -path /run/systemd -o -path /var/cache \) -prune -o -print | sort`
 
-// In 1.8.0, the module's service runs `strongroom module run`. An upgrade has to move it to strongroom-module.
-func TestAnUpgradeMovesThePINToTheSmallProgram(t *testing.T) {
-	once(t, packages(t)+"/1.8.0.deb", `tests/checkout 6b0ae170 $work/earlier; ln -s "$PWD/bin" $work/earlier/bin
+func TestPackageOfTheLastReleaseUpgrades(t *testing.T) {
+	_, commit := rig.LastRelease(t)
+	once(t, packages(t)+"/last-release.deb", `tests/checkout `+commit+` $work/earlier; ln -s "$PWD/bin" $work/earlier/bin
 		$work/earlier/appliance/package/build $work/earlier/built; cp $work/earlier/built/*.deb $path`)
 	steps := codeblock.Commands(t, "block:lab")
 	setUp, verify := steps[0], steps[1]
 
 	onEachRelease(t, func(t *testing.T, r release) {
 		m := r.boot(t, "lab")
-		m.run("apt-get install -y --no-install-recommends /mnt/1.8.0.deb")
+		m.run("apt-get install -y --no-install-recommends /mnt/last-release.deb")
 		m.run(setUp)
 		m.run(verify)
 

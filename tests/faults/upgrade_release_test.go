@@ -17,9 +17,6 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// lastRelease is the commit of 1.10.0.
-const lastRelease = "143a3d28"
-
 // TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
 // through the connectors of both releases. No right code or passkey is refused, and no code is charged twice.
 func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
@@ -135,14 +132,7 @@ func exportWithoutNode(t *testing.T, r *rig.Rack, absent *firmwaresim.Chassis) {
 	rig.Check(t, absent.AwaitReady(rig.Deadline(t, rig.Patience)))
 }
 
-func buildLastRelease(t *testing.T, path string) { buildCommit(t, lastRelease, path) }
-
-// buildCommit builds the program of an earlier commit. It needs a clone with its history.
-func buildCommit(t *testing.T, commit, path string) {
-	t.Helper()
-	rig.Shell(t, "..", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"; go build -C "$dir" -trimpath -o %q ./appliance/cmd/strongroom`,
-		t.TempDir(), commit, path))
-}
+func buildLastRelease(t *testing.T, path string) { rig.BuildLastRelease(t, "strongroom", path) }
 
 // giveModuleASocket has a node that is off expect its module as a service of its own, as the package does.
 func giveModuleASocket(t *testing.T, c *firmwaresim.Chassis) {

@@ -105,13 +105,6 @@ func (s *site) replaceLostRecoveryFile() {
 
 const listLog = "strongroom log entries --operation unlock-node --output json"
 
-// giveRecoveryKeyByCeremony takes a machine that was updated from release 1.8.
-func (s *site) giveRecoveryKeyByCeremony(m *machine) {
-	s.awaitOutput("strongroom cluster status", m.name()+`-\w+ has no recovery key`)
-	s.do("alice", "strongroom ceremony --safe ~/safe --yes")
-	s.awaitRecoveryKeys(1, 1)
-}
-
 // unlockWithRecoveryKey locks a machine by a change of dbx, and opens it with the key that the safe computes.
 func (s *site) unlockWithRecoveryKey(m *machine) {
 	m.restartWithNewDbx("a boot loader")

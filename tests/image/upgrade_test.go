@@ -6,12 +6,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-)
 
-const lastRelease = "1.10.0"
+	"strongroom.internal/tests/rig"
+)
 
 func TestLastReleaseUpdatesWithItsData(t *testing.T) {
 	s := newSite(t)
+	lastRelease, _ := rig.LastRelease(t)
 	m := s.createClusterWithRelease(lastRelease)
 	s.awaitRecoveryKeys(1, 1)
 	t.Log("with the last release, a code takes:", s.traceCorrectCode())
@@ -21,16 +22,6 @@ func TestLastReleaseUpdatesWithItsData(t *testing.T) {
 
 	version := s.updateToPresentRelease(m)
 	s.expectThreeCommandsForACode()
-	s.unlockWithRecoveryKey(m)
-	m.expectImageKept(version)
-}
-
-func TestReleaseWithoutRecoveryKeysUpdatesWithItsData(t *testing.T) {
-	s := newSite(t)
-	m := s.createClusterWithRelease("1.8.0")
-
-	version := s.updateToPresentRelease(m)
-	s.giveRecoveryKeyByCeremony(m)
 	s.unlockWithRecoveryKey(m)
 	m.expectImageKept(version)
 }

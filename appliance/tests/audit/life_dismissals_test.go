@@ -13,7 +13,7 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// verifyExportsOfDismissals gives the real verifiers a dismissal of warnings, and both refusals that only it has.
+// verifyExportsOfDismissals gives the last release's verifier a dismissal of warnings, and both refusals that only it has.
 func verifyExportsOfDismissals(t *testing.T) {
 	rig.RunAt(t, lifeBegins, func() {
 		l := startLife(t, 0)

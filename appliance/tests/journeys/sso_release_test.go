@@ -15,11 +15,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-const (
-	lastReleaseCommit = "143a3d28" // 1.10.0
-	// lastReleaseVariable names that release's program, to save building it.
-	lastReleaseVariable = "STRONGROOM_LAST_RELEASE"
-)
+// lastReleaseVariable names the program of the last release, to save building it.
+const lastReleaseVariable = "STRONGROOM_LAST_RELEASE"
 
 // findLastRelease needs a clone with its history, unless lastReleaseVariable is set.
 func findLastRelease(t *testing.T) (program string) {
@@ -28,8 +25,7 @@ func findLastRelease(t *testing.T) (program string) {
 	}
 
 	program = filepath.Join(t.TempDir(), "strongroom")
-	rig.Shell(t, "../../../tests", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"
-		go build -C "$dir" -trimpath -o %q ./appliance/cmd/strongroom`, t.TempDir(), lastReleaseCommit, program))
+	rig.BuildLastRelease(t, "strongroom", program)
 	return program
 }
 
@@ -38,7 +34,7 @@ type portalPair struct{ issuing, redeeming *site.Site }
 
 func TestInteropPortalsOfTwoReleasesShareCodesAndTokens(t *testing.T) {
 	program, s := findLastRelease(t), startSiteWithRefresh(t)
-	old, path := writeOtherPortal(s, strings.NewReplacer(site.WithRefreshTokens, ""))
+	old, path := writeOtherPortal(s, strings.NewReplacer())
 	rig.Start(t, program, "connect", "portal", "--config", path)
 	rig.AwaitPort(t, strings.TrimPrefix(old.PortalURL, "http://"))
 
@@ -105,7 +101,9 @@ func checkOldPortalPassesTokensOn(s, old *site.Site) {
 		s.T.Error("a copy of the old cookie works at the old portal")
 	}
 
-	old.AskUserinfo(u.Tokens.Access) // it rejects the token, and must revoke nothing
+	if claims := old.AskUserinfo(u.Tokens.Access).Values; claims["sub"] != u.Tokens.Claims["sub"] {
+		s.T.Errorf("the old portal's userinfo answers %v", claims)
+	}
 	expectTokens(s, mailClient, u.Tokens, true)
 	u.LogOut()
 	expectTokens(s, mailClient, u.Tokens, false)

@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,8 +22,9 @@ import (
 // logoutClient is an OpenID client with back-channel logout.
 const logoutClient = "forum"
 
-// verifyExportsOfLevel8 gives the real verifiers each kind of entry that feature level 8 has added.
-func verifyExportsOfLevel8(t *testing.T) {
+// verifyExportsOfRareEntries gives the last release's verifier the entries of logouts, reports, a partial restore
+// and a corrected clock.
+func verifyExportsOfRareEntries(t *testing.T) {
 	rig.RunAt(t, lifeBegins, func() {
 		application := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		t.Cleanup(application.Close)
@@ -46,17 +46,12 @@ func (l *life) checkLogoutEntries() {
 	l.awaitEntry(audit.OpFinishLogout)
 	path := l.checkExportWith(audit.OpIssueLogoutToken, audit.OpFinishLogout)
 
-	checkToken := func(token string) ([]byte, error) {
-		verifier, kept := filepath.Join(os.Getenv(verifiersVariable), "1.9.0"), rig.Write(l.T, l.path("token"), token)
-		return exec.Command(verifier, "verify", path, "--policy", l.policyFile(), "--tokens", kept).CombinedOutput()
-	}
-	if said, err := checkToken(ordinary); err != nil {
-		l.T.Errorf("1.9.0 rejects an ordinary ID token: %v\n%s", err, said)
-	}
-
-	// The upgrade guide warns of this. 1.9.0 expects one sid for a whole session: see audit.ApplicationSessionID.
-	if said, _ := checkToken(withLogout); !strings.Contains(string(said), "session (sid)") {
-		l.T.Errorf("1.9.0 doesn't object to the sid of a client with back-channel logout:\n%s", said)
+	for _, token := range []string{ordinary, withLogout} {
+		kept := rig.Write(l.T, l.path("token"), token)
+		verify := exec.Command(os.Getenv(verifierVariable), "verify", path, "--policy", l.policyFile(), "--tokens", kept)
+		if said, err := verify.CombinedOutput(); err != nil {
+			l.T.Errorf("the last release rejects an ID token: %v\n%s", err, said)
+		}
 	}
 }
 
@@ -109,7 +104,7 @@ func (l *life) awaitEntry(operation string) {
 	})
 }
 
-// checkExportWith exports the log, which must contain these texts, and has each earlier release verify it.
+// checkExportWith exports the log, which must contain these texts, and has the last release verify it.
 func (l *life) checkExportWith(texts ...string) (path string) {
 	l.T.Helper()
 	path = l.newPath("all.tar")
@@ -122,6 +117,6 @@ func (l *life) checkExportWith(texts ...string) (path string) {
 		}
 	}
 
-	l.checkEarlierVerifiers(path)
+	l.checkWithLastRelease(path)
 	return path
 }

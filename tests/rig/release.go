@@ -1,0 +1,36 @@
+package rig
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// LastRelease returns the version and the commit of the release that today's programs have to work with.
+// The file tests/last-release names it.
+func LastRelease(t testing.TB) (version, commit string) {
+	t.Helper()
+	line, err := os.ReadFile(filepath.Join(findTestsFolder(t), "last-release"))
+	Check(t, err)
+
+	_, err = fmt.Sscan(string(line), &version, &commit)
+	Check(t, err)
+	return version, commit
+}
+
+// BuildLastRelease builds a program of the last release, such as strongroom-verify, and writes it to an absolute path.
+// It needs a clone with its history.
+func BuildLastRelease(t testing.TB, program, path string) {
+	t.Helper()
+	_, commit := LastRelease(t)
+	Shell(t, findTestsFolder(t), fmt.Sprintf(`dir=%q; ./checkout %s "$dir"
+		go build -C "$dir" -trimpath -o %q ./appliance/cmd/%s`, t.TempDir(), commit, path, program))
+}
+
+func findTestsFolder(t testing.TB) string {
+	t.Helper()
+	top := Shell(t, ".", "git rev-parse --show-toplevel")
+	return filepath.Join(strings.TrimSpace(top), "tests")
+}
