@@ -33,7 +33,7 @@ func TestAuthorityIsRenewedOnlyOnceAndOnlyWithItsOwnKey(t *testing.T) {
 		"a renewal":            {first, both, both},
 		"no newline at last":   {bytes.TrimSpace(first), both, both},
 		"a second renewal":     {both, root("a", own, own, noExpiry), both},
-		"an earlier release":   {first, nil, first},
+		"no offer":             {first, nil, first},
 		"no certificate":       {first, []byte("text"), first},
 		"another key":          {first, root("a", other, other, noExpiry), first},
 		"another signer":       {first, root("a", own, other, noExpiry), first},

@@ -30,9 +30,9 @@ var overloaded = problem(503, "overloaded", wire.EffectNone)
 func TestClientMovesToTheNodeWhoseChipIsLeastBusy(t *testing.T) {
 	a := newNode(t, withModuleWait("0", accepted), withModuleWait("15000", accepted))
 	b := newNode(t, withModuleWait("15000", accepted))
-	earlierRelease := newNode(t, accepted)
-	c := connect(t, a, a.addr(), b.addr(), earlierRelease.addr())
-	for i, want := range []*node{a, a, b, earlierRelease, earlierRelease} {
+	withoutTPM := newNode(t, accepted)
+	c := connect(t, a, a.addr(), b.addr(), withoutTPM.addr())
+	for i, want := range []*node{a, a, b, withoutTPM, withoutTPM} {
 		before := len(want.requests())
 		if _, err := c.Verify(t.Context(), "alice", wire.Verification{}); err != nil || len(want.requests()) != before+1 {
 			t.Fatalf("call %d went to another node, or failed: %v", i, err)

@@ -336,7 +336,7 @@ func escapeSource(source string) string {
 
 var sourceUnescaper = strings.NewReplacer("%20", " ", "%2F", "/")
 
-// parseModuleWait reads how long a code would wait for the node's TPM. Other nodes, and those of release 1.7, don't say.
+// parseModuleWait reads how long a code would wait for the node's TPM. A node without a TPM doesn't say.
 func parseModuleWait(h http.Header) (wait time.Duration, ok bool) {
 	milliseconds, err := strconv.ParseUint(h.Get("Module-Wait"), 10, 32)
 	return time.Duration(milliseconds) * time.Millisecond, err == nil

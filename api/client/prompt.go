@@ -20,8 +20,7 @@ func ExplainDevices(x *wire.SignIn, text *wire.Answer) string {
 // ExplainDevicesAfterPassword is ExplainDevices for somebody whose password was right. It offers a text message only if
 // the sign-in can send one.
 func ExplainDevicesAfterPassword(x *wire.SignIn, text *wire.Answer) string {
-	takesPhones := x.Methods == nil || slices.Contains(x.Methods, wire.MethodPhone) // release 1.6 lists no methods
-	if len(x.Phones) == 0 || !takesPhones {
+	if !slices.Contains(x.Methods, wire.MethodPhone) {
 		return explainDevices(x, text, "")
 	}
 	return explainDevices(x, text, " For a text message, type sms.")

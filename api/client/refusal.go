@@ -12,7 +12,7 @@ import (
 const refusalTimeout = 2 * time.Second
 
 // LogRefusal is ReportRefusal for a connector, which refuses the person whether or not the cluster logs it. So it
-// returns no error, and does nothing below feature level 7. The reason is one of wire.Refusal.
+// returns no error. The reason is one of wire.Refusal.
 func (c *Client) LogRefusal(ctx context.Context, who Prompt, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()

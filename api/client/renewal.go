@@ -80,15 +80,12 @@ func (f Folder) moveToNextKey(ctx context.Context, c *Client) (renewed *wire.Cli
 	if err != nil {
 		return nil, false, err
 	}
-	earlier, err := f.saveRenewal(wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof})
+	kept := wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof}
+	renewal.Earlier, err = f.saveRenewal(kept)
 	if err != nil {
 		return nil, false, err
 	}
 	renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
-	if isKeyRefused(err) && len(earlier) > 0 { // not at first: a node of an earlier release doesn't know the field
-		renewal.Earlier = earlier
-		renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
-	}
 	if isKeyRefused(err) && none == nil { // the cluster may have taken the next key in an interrupted run
 		if taken, refusal := f.describeKey(ctx, c, next); refusal == nil {
 			renewed, wasTaken, err = taken, true, nil

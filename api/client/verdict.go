@@ -12,8 +12,7 @@ import (
 // and end that session unless the password is still enough.
 //
 // isEnrolled is your own record that the user has set up a second factor. The password is never enough for such a user,
-// even if a restore has lost their account. If a node sends no verdict, as those of release 1.10 do, or one that this
-// client doesn't know, a second factor is needed.
+// even if a restore has lost their account. If this client doesn't know a node's verdict, a second factor is needed.
 func (c *Client) ReadVerdict(ctx context.Context, account string, isEnrolled bool) (string, error) {
 	found, err := c.GetAccount(ctx, account)
 	if problem, isProblem := errors.AsType[*Problem](err); isProblem && problem.Named("not-found") {

@@ -1,4 +1,4 @@
-// Renews the key in a folder, with the same files and steps as `strongroom client renew`.
+// Renews the key in a folder, with the same files as `strongroom client renew`.
 import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID } from "node:crypto";
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -8,8 +8,7 @@ export type Verdict = "password_is_enough" | "second_factor_needed" | "refuse";
  * request of a session that began with the password alone, and end that session unless the password is still enough.
  *
  * isEnrolled is your own record that the user has set up a second factor. The password is never enough for such a user,
- * even if a restore has lost their account. If a node sends no verdict, as those of release 1.10 do, or one that this
- * client doesn't know, a second factor is needed.
+ * even if a restore has lost their account. If this client doesn't know a node's verdict, a second factor is needed.
  */
 export async function readVerdict(strongroom: Strongroom, account: string, isEnrolled: boolean): Promise<Verdict> {
   if (typeof isEnrolled !== "boolean") throw new TypeError("isEnrolled must be true or false");

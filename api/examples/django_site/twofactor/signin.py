@@ -32,7 +32,7 @@ def check_password(request: HttpRequest) -> HttpResponse:
     auth.logout(request)
     user = form.get_user()
     account = Account(str(user.id))
-    verdict = account.read().get("verdict")  # if a node sends none, a second factor is needed
+    verdict = account.read().get("verdict")  # with an unknown one, a second factor is needed
     if verdict == "refuse":
         messages.error(request, "This account can't sign in. Ask for help.")
         return redirect("/sign-in")
