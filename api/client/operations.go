@@ -15,10 +15,9 @@ import (
 // same signature is right again. Take the challenge from your own session, never from the device, and use it once. With
 // passkey, the response contains the options for the browser. Compute their challenge yourself before you pass them on.
 // An account has at most eight open sign-ins, and two for a password reset. One more cancels the oldest of the purpose
-// that has the most. Below feature level 5 the response can be the problem limit instead. Then cancel one, or wait
-// until one expires, and ask again with a new Idempotency-Key. From feature level 5 on, devices are notified of at most
-// five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can be password resets. Cancelling a
-// sign-in doesn't answer it. The account lists further sign-ins, and a device can allow them.
+// that has the most. Devices are notified of at most five sign-ins in ten minutes that nobody allows, denies or
+// finishes. Two of them can be password resets. Cancelling a sign-in doesn't answer it. The account lists further
+// sign-ins, and a device can allow them.
 func (c *Client) BeginSignIn(ctx context.Context, account string, r wire.NewSignIn) (*wire.SignIn, error) {
 	return ask[wire.SignIn](ctx, c, "POST", "/v1/accounts/{account}/sign-ins", r, account)
 }
@@ -45,7 +44,7 @@ func (c *Client) DecideSignIn(ctx context.Context, account, id string, r wire.De
 
 // ReportRefusal logs a sign-in that you denied. Call it when you deny a user access without asking for a second factor,
 // so that auditors see it. It doesn't count towards the lockout, and notifies no device. Don't report what the cluster
-// has rejected: that is logged already. It needs feature level 7.
+// has rejected: that is logged already.
 func (c *Client) ReportRefusal(ctx context.Context, account string, r wire.Refusal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/refusals", r, account)
 }
@@ -81,22 +80,22 @@ func (c *Client) GetReceipt(ctx context.Context, account, entry string) ([]byte,
 
 // IssueToken redeems a session's grant for one ID token. For an OpenID provider, such as the portal. Sign the token
 // only if the outcome is done, and take its method from the session in the answer. Every node checks the grant's
-// signature, the session, the verifier and the policy. It needs feature level 6. A grant works once. A second use has
-// the outcome spent, and from then on confirm has the outcome ended.
+// signature, the session, the verifier and the policy. A grant works once. A second use has the outcome spent, and from
+// then on confirm has the outcome ended.
 func (c *Client) IssueToken(ctx context.Context, account string, r wire.TokenRequest) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/tokens", r, account)
 }
 
 // EndSession revokes one or all sessions. It needs no proof, and takes effect on every node with the next request. The
-// id all also cancels open sign-ins and revokes all earlier proofs. From feature level 7 on, it revokes all trusted
-// browsers too. Applications without back-channel logout keep their own sessions. It needs feature level 6.
+// id all also cancels open sign-ins and revokes all earlier proofs. It revokes all trusted browsers too. Applications
+// without back-channel logout keep their own sessions.
 func (c *Client) EndSession(ctx context.Context, account, id string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/sessions/{id}", nil, account, id)
 }
 
 // ListLogouts lists the back-channel logouts that are due. For an OpenID provider, such as the portal. An ID token that
 // was issued with backchannel_logout gets a logout when its session is ended, but not when that expires. New logouts
-// come first. A logout waits for 72 hours. It needs feature level 8.
+// come first. A logout waits for 72 hours.
 func (c *Client) ListLogouts(ctx context.Context) (*wire.Logouts, error) {
 	return ask[wire.Logouts](ctx, c, "GET", "/v1/logouts", nil)
 }
@@ -116,8 +115,8 @@ func (c *Client) ReportLogout(ctx context.Context, r wire.LogoutReport) (*wire.A
 
 // ReplaceSession ends a session, and keep its applications signed in. For a user who has signed in again in the same
 // browser. The applications get their logouts when the successor is ended, or at once if it isn't a valid session of
-// the account. It needs feature level 8. From feature level 9 on, the session's redeemed grants can still be confirmed.
-// That ends with the successor, with their own credential, or when the replaced session would have expired.
+// the account. The session's redeemed grants can still be confirmed. That ends with the successor, with their own
+// credential, or when the replaced session would have expired.
 func (c *Client) ReplaceSession(
 	ctx context.Context, account, id string, r wire.SessionSuccessor,
 ) (*wire.Answer, error) {
@@ -163,9 +162,9 @@ func (c *Client) DeleteAccount(ctx context.Context, account string) (*wire.Answe
 // credential still counts as a factor, so nothing can be added in its place without a proof. A veto keeps working. Only
 // an enroller can lift a suspension here; officers do it with a proposal. The suspensions of an account and of its
 // credentials are independent. With the policy enforce_step_ups, lifting that of a credential needs a Step-Up, and a
-// request whose Step-Up names a temporary pass can suspend only that pass. From feature level 5 on, the proofs from
-// before a suspension stay revoked when it is lifted: see Proof. The suspension of an account also cancels its open
-// sign-ins and, from level 8 on, a pending recovery.
+// request whose Step-Up names a temporary pass can suspend only that pass. The proofs from before a suspension stay
+// revoked when it is lifted: see Proof. The suspension of an account also cancels its open sign-ins and a pending
+// recovery.
 func (c *Client) PutSuspension(ctx context.Context, account string, r wire.AccountSuspension) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/suspension", r, account)
 }
@@ -186,14 +185,13 @@ func (c *Client) PutProtection(ctx context.Context, account string, r wire.Prote
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/protection", r, account)
 }
 
-// ChangePassword reports a password change. App passwords and open sign-ins are revoked, and from feature level 6 on,
-// all proofs: each credential gets a new generation. The sign-in in Step-Up remains valid as a step-up. If
-// password_watch says that the account is at risk, trusted browsers and a pending recovery end too. With security,
-// browsers and devices are removed too, and authenticators, passkeys and backup codes are suspended. That spares the
-// credential in device, the one that finished the sign-in in Step-Up, and the passkeys of a keys-only account.
-// Confirmed phones stay. Have the user check the list, and lift the suspension of what is theirs. With the policy
-// enforce_step_ups, security needs a Step-Up or a grant. To reset a forgotten password, send the grant right before you
-// set the new password.
+// ChangePassword reports a password change. App passwords, open sign-ins and all proofs are revoked: each credential
+// gets a new generation. The sign-in in Step-Up remains valid as a step-up. If password_watch says that the account is
+// at risk, trusted browsers and a pending recovery end too. With security, browsers and devices are removed too, and
+// authenticators, passkeys and backup codes are suspended. That spares the credential in device, the one that finished
+// the sign-in in Step-Up, and the passkeys of a keys-only account. Confirmed phones stay. Have the user check the list,
+// and lift the suspension of what is theirs. With the policy enforce_step_ups, security needs a Step-Up or a grant. To
+// reset a forgotten password, send the grant right before you set the new password.
 func (c *Client) ChangePassword(ctx context.Context, account string, r wire.PasswordChange) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/password-changes", r, account)
 }
@@ -202,7 +200,7 @@ func (c *Client) ChangePassword(ctx context.Context, account string, r wire.Pass
 // disabled, and before a sign-in if the account's password_watch asks for it. A disabled user loses their sessions and
 // a pending recovery. A password change after a warning, a suspension or a disabling also revokes trusted browsers and
 // app passwords. Any other change revokes nothing: end its sessions by their password_mark. A report without news isn't
-// logged, and its answer has no entry. It needs feature level 8.
+// logged, and its answer has no entry.
 func (c *Client) ReportDirectory(ctx context.Context, account string, r wire.DirectoryReport) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/directory-reports", r, account)
 }
@@ -211,7 +209,7 @@ func (c *Client) ReportDirectory(ctx context.Context, account string, r wire.Dir
 // If they were all the owner's doing, finish a new sign-in with the purpose change, and name it in Step-Up. Its factor
 // must be older than warned_since. In a keys-only account, a passkey has to sign the action dismiss_warnings. The
 // warnings then no longer make a password change revoke trusted browsers and app passwords. A suspension or a disabling
-// still does. If no warning is open, nothing changes. It needs feature level 9.
+// still does. If no warning is open, nothing changes.
 func (c *Client) DismissWarnings(ctx context.Context, account string, r wire.WarningDismissal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/warning-dismissals", r, account)
 }
@@ -243,8 +241,8 @@ func (c *Client) Invite(ctx context.Context, account string, r wire.NewInvitatio
 // including those that it revokes, are notified, with a veto token. Alternatively, officers can unlock an account, lift
 // a suspension, invite its owner to add a credential, give them a temporary pass, or give accounts their directory ids.
 // An invitation and a pass have the waiting period and the veto of a reset. No officer approves for their own account.
-// From feature level 5 on, the help desk may ask too. It has no vote. Operators may ask only if they are the tenant's
-// officers, or with link in a tenant that isn't managed.
+// The help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link in
+// a tenant that isn't managed.
 func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/resets", r)
 }
@@ -256,12 +254,11 @@ func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Propos
 // too_soon or limit. The response to a repeated request omits what is shown only once: remove this credential, and add
 // it again. A seed that is shown isn't a factor until its first correct code: verify one at once. Until then it is
 // unused, and can be removed without a wait. On an account without a factor, it is revoked when another device or
-// authenticator is added, or a phone is confirmed. From feature level 7 on, a new QR code revokes the unused ones of
-// any account. Under the policy open_enrolment, they stay. From level 9 on, the first factor also revokes the
-// unconfirmed phones, app passwords and passkey options from before it. Backup codes always need a fresh second factor.
-// A new set revokes the old one. For a passkey, begin a sign-in with the purpose change and with passkey, and give its
-// options to the browser. An account can have ten. A keys-only account accepts no other kind, and one of its passkeys
-// has to sign for the new one.
+// authenticator is added, or a phone is confirmed. A new QR code revokes the unused ones of any account. Under the
+// policy open_enrolment, they stay. The first factor also revokes the unconfirmed phones, app passwords and passkey
+// options from before it. Backup codes always need a fresh second factor. A new set revokes the old one. For a passkey,
+// begin a sign-in with the purpose change and with passkey, and give its options to the browser. An account can have
+// ten. A keys-only account accepts no other kind, and one of its passkeys has to sign for the new one.
 func (c *Client) AddCredential(ctx context.Context, account string, r wire.NewCredential) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/credentials", r, account)
 }
@@ -275,14 +272,13 @@ func (c *Client) ChangeCredential(
 }
 
 // RemoveCredential removes a credential. When the outcome is done, it is revoked on every node. With the policy
-// enforce_step_ups, removing a factor needs a Step-Up, and the last one that works gets the problem last-factor. From
-// feature level 7 on, the browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains
-// valid after it has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection
-// is on or it is the last factor. Below that level it always stays. If nothing else can prove who owns the account, its
-// owner has to agree, or a waiting period applies, as for the deletion of the account. A device that is signed_out, or
-// reported lost, is never trusted any longer. But then nothing can be added before the time in removable_at of the
-// account, except with a fresh second factor. On a keys-only account, a passkey has to sign the removal or the loss of
-// a passkey. Without one, suspend it.
+// enforce_step_ups, removing a factor needs a Step-Up, and the last one that works gets the problem last-factor. The
+// browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains valid after it has
+// removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection is on or it is the
+// last factor. If nothing else can prove who owns the account, its owner has to agree, or a waiting period applies, as
+// for the deletion of the account. A device that is signed_out, or reported lost, is never trusted any longer. But then
+// nothing can be added before the time in removable_at of the account, except with a fresh second factor. On a
+// keys-only account, a passkey has to sign the removal or the loss of a passkey. Without one, suspend it.
 func (c *Client) RemoveCredential(ctx context.Context, account, id string, r wire.Removal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/credentials/{id}", r, account, id)
 }
@@ -400,38 +396,37 @@ func (c *Client) GetCosignedCheckpoint(
 	return askText(ctx, c, "GET", "/v1/log/{tree}/cosigned-checkpoint", r, tree)
 }
 
-// PutLogRetention sets how long the log is kept. Automatic deletion follows the new number of days. 0 turns it off, and
-// below feature level 8 any number does.
+// PutLogRetention sets how long the log is kept. Automatic deletion follows the new number of days. 0 turns it off.
 func (c *Client) PutLogRetention(ctx context.Context, r wire.LogRetention) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/retention", r)
 }
 
 // StartLogDeletion deletes old entries automatically. Nodes delete an entry when it is older than keep_days, and two
-// keepers have signed for copies of it within 24 hours. Needs feature level 7.
+// keepers have signed for copies of it within 24 hours.
 func (c *Client) StartLogDeletion(ctx context.Context, r wire.NewLogDeletion) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/deletion", r)
 }
 
-// StopLogDeletion stops deleting old entries. One operator's approval is enough. Needs feature level 7. From level 8
-// on, it also cancels open proposals to prune.
+// StopLogDeletion stops deleting old entries. One operator's approval is enough. It also cancels open proposals to
+// prune.
 func (c *Client) StopLogDeletion(ctx context.Context) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/log/deletion", nil)
 }
 
 // RecordLogCopy records a keeper's signature for its copy. Each node checks the signature, and that the root is of this
-// log. Needs feature level 7.
+// log.
 func (c *Client) RecordLogCopy(ctx context.Context, r wire.LogCopy) error {
 	return c.do(ctx, "POST", "/v1/log/copies", r, nil)
 }
 
 // ReportLogCopy reports on a keeper's whole copy. The cluster warns if the copy is damaged or shared, or lacks entries
-// that any keeper has held. Needs feature level 8.
+// that any keeper has held.
 func (c *Client) ReportLogCopy(ctx context.Context, r wire.LogCopyReport) (*wire.LogCopyVerdict, error) {
 	return ask[wire.LogCopyVerdict](ctx, c, "POST", "/v1/log/copy-reports", r)
 }
 
 // PutLogCopyRetention sets how far back copies must reach. This accepts a loss, or allows old exports to be deleted. It
-// deletes nothing. Needs feature level 8.
+// deletes nothing.
 func (c *Client) PutLogCopyRetention(ctx context.Context, r wire.LogCopyRetention) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/copy-retention", r)
 }
@@ -461,7 +456,7 @@ func (c *Client) PruneLog(ctx context.Context, r wire.LogPruning) (*wire.Proposa
 }
 
 // GetProposals reads the proposals. Those that are open, and those that closed in the last 30 days. Only the officers
-// of a tenant see those about its accounts. From feature level 5 on, its help desk does too.
+// and the help desk of a tenant see those about its accounts.
 func (c *Client) GetProposals(ctx context.Context) (*wire.Proposals, error) {
 	return ask[wire.Proposals](ctx, c, "GET", "/v1/proposals", nil)
 }
@@ -504,15 +499,14 @@ func (c *Client) RenewClient(ctx context.Context, r wire.ClientRenewal) (*wire.C
 }
 
 // WithholdNames proposes to withhold the names of accounts from an auditor. The auditor loses names_of and the search
-// by name, and still reads the log. One operator is enough, and only a new admission gives them back. It needs feature
-// level 7.
+// by name, and still reads the log. One operator is enough, and only a new admission gives them back.
 func (c *Client) WithholdNames(ctx context.Context, r wire.NameWithholding) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/clients/name-withholdings", r)
 }
 
 // Suspend proposes to suspend a client or a tenant, or to readmit it. One operator is enough to suspend. Within a
 // second, all nodes reject it, even on open connections. Nothing is lost. To reopen or extend many clients with one
-// proposal, give extend. The field image is deprecated: use POST /v1/images and POST /v1/images/cancellations.
+// proposal, give extend.
 func (c *Client) Suspend(ctx context.Context, r wire.Suspension) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/suspensions", r)
 }
@@ -573,14 +567,14 @@ func (c *Client) RetireKey(ctx context.Context, version string, r wire.Retiremen
 }
 
 // ReportBackup reports that a backup is stored. The status then knows of it. A safe destroys no key because of this
-// report alone. The command strongroom backup make sends this. Needs feature level 7.
+// report alone. The command strongroom backup make sends this.
 func (c *Client) ReportBackup(ctx context.Context, r wire.BackupReceipt) error {
 	return c.do(ctx, "POST", "/v1/backup-receipts", r, nil)
 }
 
 // ReportSafes reports the keys and the operators that each safe has. It is rejected if the safe has other keys than the
-// node. From feature level 7 on, the cluster records the statements of the approved safe and of its copies. Each
-// command that opens the safe sends this.
+// node. The cluster records the statements of the approved safe and of its copies. Each command that opens the safe
+// sends this.
 func (c *Client) ReportSafes(ctx context.Context, r wire.SafeStatements) error {
 	return c.do(ctx, "POST", "/v1/safes", r, nil)
 }
@@ -592,13 +586,13 @@ func (c *Client) GetSafeHistory(ctx context.Context) (*wire.SafeHistory, error) 
 }
 
 // SetRecoveryRecipient lets nodes generate recovery keys for the safe. A ceremony calls this. Each node on the image
-// then replaces the recovery key of its disk. Needs feature level 7.
+// then replaces the recovery key of its disk.
 func (c *Client) SetRecoveryRecipient(ctx context.Context, r wire.RecoveryRecipient) error {
 	return c.do(ctx, "POST", "/v1/safes/recipient", r, nil)
 }
 
 // ReportDrill reports the result of a recovery drill. It goes into the log with the safe's signature. The command is
-// strongroom backup verify --safe. Needs feature level 7.
+// strongroom backup verify --safe.
 func (c *Client) ReportDrill(ctx context.Context, r wire.DrillResult) error {
 	return c.do(ctx, "POST", "/v1/drills", r, nil)
 }
@@ -608,9 +602,9 @@ func (c *Client) RemoveNode(ctx context.Context, id string) (*wire.Proposal, err
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/nodes/{id}", nil, id)
 }
 
-// ApproveImage proposes an update of the appliance's image. It needs M-of-N approval, and feature level 6. Then the
-// nodes that boot the image install it, and restart in turn. Its version must not be older than the running image, or
-// more than an hour ahead of the cluster's time.
+// ApproveImage proposes an update of the appliance's image. It needs M-of-N approval. Then the nodes that boot the
+// image install it, and restart in turn. Its version must not be older than the running image, or more than an hour
+// ahead of the cluster's time.
 func (c *Client) ApproveImage(ctx context.Context, r wire.Image) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/images", r)
 }

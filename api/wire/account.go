@@ -22,7 +22,7 @@ type NewAccount struct {
 	// Absent: no class for a new account; an existing account keeps its class. Empty: no class.
 	Class *string `json:"class,omitzero" maxLength:"24" pattern:"^[a-z0-9-]*$" example:"child"`
 	// Whose account it is. The id can be set once, on an account that has never had a factor. With the same id, login and
-	// renamed are replaced. Absent: no change. It needs feature level 5.
+	// renamed are replaced. Absent: no change.
 	Person *Person `json:"person,omitzero"`
 }
 
@@ -33,7 +33,7 @@ type Account struct {
 	// What to do with a user whose password is right. password_is_enough: let them in, unless your own record says that
 	// they have enrolled. A session without a second factor ends with any other verdict. second_factor_needed: begin a
 	// sign-in. refuse: the account is suspended, or needs a second factor and has none that works. End its sessions.
-	// Nodes of release 1.10 and older send none: treat that, and a value that you don't know, as second_factor_needed.
+	// Treat a value that you don't know as second_factor_needed.
 	Verdict string `json:"verdict,omitzero" enum:"password_is_enough,second_factor_needed,refuse"`
 	// Absent if the account has no directory id.
 	Person *Person `json:"person,omitzero"`
@@ -52,7 +52,7 @@ type Account struct {
 	WarnedSince time.Time `json:"warned_since,omitzero"`
 	// The warnings of the last seven days, newest first; at most 8.
 	Warnings []Warning `json:"warnings,omitzero"`
-	// An opaque value that names the open warnings in a dismissal. Absent if none is open, and below feature level 9.
+	// An opaque value that names the open warnings in a dismissal. Absent if none is open.
 	WarningsVersion string `json:"warnings_version,omitzero" example:"1767225600000-1"`
 	// Codes are rejected now, correct ones too: by the cluster, or by the module of a node.
 	Locked bool `json:"locked"`
@@ -83,7 +83,7 @@ type Account struct {
 	// Only for the help desk and officers: the last ten attempts, the newest first. Between them are up to 1,000 sign-ins to applications,
 	// with the operation issue-token.
 	Attempts []Attempt `json:"attempts,omitzero"`
-	// Only for the help desk and officers. Absent at nodes of release 1.8 and older.
+	// Only for the help desk and officers.
 	History *History `json:"history,omitzero"`
 	// The version of the tenant's access rules. Absent: it has none.
 	RulesVersion string `json:"rules_version,omitzero" example:"5f0c2a91d7e3b846"`
@@ -91,10 +91,10 @@ type Account struct {
 	Waiver *Waiver `json:"waiver,omitzero"`
 	// The sign-ins that are open.
 	SignIns []SignIn `json:"sign_ins"`
-	// The sessions that count, the oldest first; at most 32. Absent below feature level 6.
+	// The sessions that count, the oldest first; at most 32.
 	Sessions []Session `json:"sessions,omitzero"`
 	// The OpenID clients without back-channel logout that got an ID token in the last 30 days, the most recent first.
-	// Their own sessions outlive a sign-out or a suspension. Absent below feature level 8.
+	// Their own sessions outlive a sign-out or a suspension.
 	ApplicationsWithoutLogout []string `json:"applications_without_logout,omitzero"`
 	// Absent: no password change needs a report.
 	PasswordWatch *PasswordWatch `json:"password_watch,omitzero"`
@@ -179,10 +179,10 @@ type AccountSuspension struct {
 	Suspended bool `json:"suspended"`
 	// The id of a credential of any kind. Absent: the whole account.
 	Credential string `json:"credential,omitzero" minLength:"1" maxLength:"64" example:"c4tq7m2zyh5wn8kd"`
-	// Instead of credential: several, such as all on a stolen phone. All change, or none. It needs feature level 5.
+	// Instead of credential: several, such as all on a stolen phone. All change, or none.
 	Credentials []string `json:"credentials,omitzero" minItems:"1" maxItems:"64"`
 	// With suspended and credentials: they may be compromised. All sessions are revoked, and the next reset also
-	// revokes whatever is added from now on. It needs feature level 6. From level 8 on, it revokes all app passwords.
+	// revokes whatever is added from now on. All app passwords are revoked too.
 	Stolen bool `json:"stolen,omitzero"`
 	// Set or lift the suspension for a user who has left the directory. It is separate from the other one: either
 	// blocks the account. Only for an enroller, and an account with a directory id.
@@ -208,7 +208,6 @@ type PasswordChange struct {
 	// The grant from a verification for a password reset. It is used up.
 	Grant Secret `json:"grant,omitzero" maxLength:"64"`
 	// The new password_mark of the sessions that the sign-in in Step-Up has opened. Not with a grant.
-	// Needs feature level 7.
 	PasswordMark string `json:"password_mark,omitzero" maxLength:"64"`
 }
 
@@ -225,13 +224,13 @@ type Eligibility struct {
 	Minimum string `json:"minimum,omitzero" example:"9"`
 	// Whatever was asked. Absent: the tenant has no passkeys.
 	Passkeys *PasskeyPolicy `json:"passkeys,omitzero"`
-	// Whatever was asked. Absent below feature level 5.
+	// Whatever was asked.
 	Offers *Offers `json:"offers,omitzero"`
 	// Whatever was asked. The policy rejects the codes of all devices of the platform web.
 	NoWebDevices bool `json:"no_web_devices,omitzero"`
 	// Only the version, unless you ask for rules. Absent: the tenant has neither access rules nor enrol_until.
 	Access *AccessRules `json:"access,omitzero"`
-	// Whatever was asked. Only for the help desk of a managed tenant, from feature level 5 on.
+	// Whatever was asked. Only for the help desk of a managed tenant.
 	Officers *Officers `json:"officers,omitzero"`
 }
 
@@ -267,6 +266,6 @@ type EligibilityQuery struct {
 	Account string `json:"account,omitzero" maxLength:"128" example:"u-1042"`
 	// Answer with the whole list of access rules.
 	Rules bool `json:"rules,omitzero"`
-	// Instead of account: the user's directory id. It needs feature level 5.
+	// Instead of account: the user's directory id.
 	Person string `json:"person,omitzero" maxLength:"64" pattern:"^[a-z0-9][a-z0-9._-]*$"`
 }

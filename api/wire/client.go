@@ -15,20 +15,19 @@ type ClientRequest struct {
 	Name string `json:"name,omitzero" minLength:"1" maxLength:"64" example:"web-1"`
 	// How long the client may renew its key. Default: one year.
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
-	// Instead of lifetime_seconds: the admission has no end date. The client still has to renew its key. It needs
-	// feature level 8.
+	// Instead of lifetime_seconds: the admission has no end date. The client still has to renew its key.
 	UntilSuspended bool `json:"until_suspended,omitzero"`
 	// How long each key lasts: 2 to 366 days. Default: 7 days.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`
-	// Only for auditors: the tenants whose account names it gets with an export. It needs feature level 6.
+	// Only for auditors: the tenants whose account names it gets with an export.
 	NamesOf []string `json:"names_of,omitzero" maxItems:"16"`
-	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym. It needs feature level 7.
+	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym.
 	NoNameSearch bool `json:"no_name_search,omitzero"`
 	// Instead of public_key, role and name. The tenant and the lifetimes count for all its clients.
 	Setup *TenantSetup `json:"setup,omitzero"`
 }
 
-// TenantSetup is several changes of one tenant in one proposal. All of them are made, or none. It needs feature level 5.
+// TenantSetup is several changes of one tenant in one proposal. All of them are made, or none.
 type TenantSetup struct {
 	// The clients to admit.
 	Clients []SetupClient `json:"clients,omitzero" maxItems:"16"`
@@ -36,7 +35,7 @@ type TenantSetup struct {
 	Policy *Policy `json:"policy,omitzero"`
 	// Replaces the webhook for the front-end. Absent: it stays as it is.
 	Frontend *Webhook `json:"frontend,omitzero"`
-	// Replaces the webhook for text messages and calls. It needs a secret, and feature level 6. Absent: it stays as it is.
+	// Replaces the webhook for text messages and calls. It needs a secret. Absent: it stays as it is.
 	Gateway *Webhook `json:"gateway,omitzero"`
 }
 
@@ -44,11 +43,11 @@ type TenantSetup struct {
 type SetupClient struct {
 	// A P-256 or Ed25519 key, PKIX DER.
 	PublicKey []byte `json:"public_key" maxLength:"1024"`
-	// An auditor reads the log of all tenants, and needs feature level 6.
+	// An auditor reads the log of all tenants.
 	Role string `json:"role" enum:"frontend,verifier,enroller,helpdesk,auditor"`
 	// The last part of the SPIFFE ID.
 	Name string `json:"name" minLength:"1" maxLength:"64" example:"portal-1"`
-	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym. It needs feature level 7.
+	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym.
 	NoNameSearch bool `json:"no_name_search,omitzero"`
 }
 
@@ -123,13 +122,10 @@ type NameWithholding struct {
 type Suspension struct {
 	Client string `json:"client,omitzero" maxLength:"512" example:"spiffe://strongroom.example/tenant/acme/frontend/web-1"`
 	Tenant string `json:"tenant,omitzero" maxLength:"64" example:"acme"`
-	// Let it in again. With image: approve the update.
+	// Let it in again.
 	Reopen bool `json:"reopen,omitzero"`
 	// Instead of client and tenant. It suspends nobody.
 	Extend *Extension `json:"extend,omitzero"`
-	// This field is deprecated. With reopen, it does the same as POST /v1/images, and without, the same as
-	// POST /v1/images/cancellations. It must not be given with client, tenant or extend.
-	Image *Image `json:"image,omitzero" deprecated:"true"`
 }
 
 // Extension gives the present keys of clients their full lifetime again, and extends their admissions. With reopen, it also lifts
@@ -140,7 +136,7 @@ type Extension struct {
 	Clients []string `json:"clients" minItems:"1" maxItems:"100"`
 	// How long from now the clients may renew their keys. Default: one year. No admission is shortened.
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
-	// Instead of lifetime_seconds: removes the end dates of the admissions. It needs feature level 8.
+	// Instead of lifetime_seconds: removes the end dates of the admissions.
 	UntilSuspended bool `json:"until_suspended,omitzero"`
 	// How long each key lasts: 2 to 366 days. Default: as before.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`

@@ -23,9 +23,10 @@ type Cluster struct {
 	ClockOffsetMS float64 `json:"clock_offset_ms"`
 	// Entries of the audit log that this node still has to fetch from other nodes.
 	LogMissing int64 `json:"log_missing,omitzero"`
-	// Absent in a cluster of an earlier release, where one operator's certificate is enough for everything.
+	// Absent in a cluster that was created without a list of operators. There, one operator's certificate is enough
+	// for everything.
 	Operators []Operator `json:"operators,omitzero"`
-	// When each operator's key was last used. Absent below feature level 9.
+	// When each operator's key was last used.
 	KeyUses []OperatorKeyUse `json:"key_uses,omitzero"`
 	// How many operators must approve what gives power.
 	Approvals int `json:"approvals,omitzero"`
@@ -45,17 +46,17 @@ type Cluster struct {
 	Image ImageStatus `json:"image,omitzero"`
 	// Absent if this node has no backup schedule.
 	Backup *LastBackup `json:"backup,omitzero"`
-	// Those of the node that answers. Absent in the response of a node of an earlier release.
+	// Those of the node that answers.
 	Settings *NodeSettings `json:"settings,omitzero"`
 	// Why this node's module can't generate a key for the earlier settings of a day. Absent if it has all keys.
 	DayKeyProblem string `json:"day_key_problem,omitzero"`
 	// A known weakness of this node's module, and what to do. Absent if there is none.
 	ModuleWarning string `json:"module_warning,omitzero"`
-	// Absent in the response of a node of an earlier release.
+	// The modules that hold the keys.
 	Modules Modules `json:"modules,omitzero"`
-	// Absent in the response of a node of an earlier release.
+	// The keys of the cluster and of its nodes.
 	Keys Keys `json:"keys,omitzero"`
-	// Absent in the response of a node of an earlier release.
+	// Whether the cluster could be restored if all nodes were lost.
 	Recovery *DisasterRecovery `json:"recovery,omitzero"`
 	// What needs an operator, by the state and the clock of the node that answers. At most 200 of each cause.
 	Troubles []Trouble `json:"troubles,omitzero"`
@@ -121,8 +122,8 @@ type Node struct {
 	ModuleKind string `json:"module_kind,omitzero" enum:"hardware,software"`
 	// With certificate, the node has shown one of its TPM's maker when it was admitted. Operators verify the maker, not the cluster.
 	ModuleProof string `json:"module_proof,omitzero" enum:"certificate,reported"`
-	// What the node that answers hears from this one. Absent if it hasn't answered the last ping, for the node that answers, and in
-	// the response of a node of an earlier release.
+	// What the node that answers hears from this one. Absent if it hasn't answered the last ping, and for the
+	// node that answers.
 	Contact *NodeContact `json:"contact,omitzero"`
 }
 
@@ -165,7 +166,7 @@ type JoinRequest struct {
 	ModuleDetails string `json:"module_details" maxLength:"256"`
 	// The TPM of the node has signed which image the node has booted. Operators read it in the proposal.
 	BootProof []byte `json:"boot_proof,omitzero" maxLength:"8192"`
-	// For admit-node: put the module's kind and proof into the proposal. Needs feature level 6, and the ceremony then needs release 1.8.
+	// For admit-node: put the module's kind and proof into the proposal.
 	WithLabels bool `json:"with_labels,omitzero"`
 }
 
@@ -201,8 +202,7 @@ type WrappingKey struct {
 	Old []uint32 `json:"old,omitzero"`
 	// Those of them that nothing needs any more.
 	Retirable []uint32 `json:"retirable,omitzero"`
-	// The versions that a safe must have for a rotation or a ceremony. Absent in the response of a node of an earlier
-	// release.
+	// The versions that a safe must have for a rotation or a ceremony.
 	InUse []uint32 `json:"in_use,omitzero"`
 	// Seeds that still have to be sealed again, under the active version. The node counts them now and then.
 	SeedsLeft int64 `json:"seeds_left,omitzero"`
@@ -215,7 +215,7 @@ type WrappingKey struct {
 type NewVersion struct {
 	// The key with which the safe signs, PKIX DER.
 	SafeKey []byte `json:"safe_key" maxLength:"1024"`
-	// Also rotate the CA, the device-trust key, the code key and the pepper. Needs feature level 6.
+	// Also rotate the CA, the device-trust key, the code key and the pepper.
 	All bool `json:"all,omitzero"`
 	// Removed nodes that were stolen. It implies all, and marks the present credentials and webhooks as exposed.
 	Stolen []string `json:"stolen,omitzero" maxItems:"16"`
@@ -223,7 +223,7 @@ type NewVersion struct {
 
 // Retirement has the options for retiring a version of the wrapping key.
 type Retirement struct {
-	// How many damaged seeds operators give up. Their codes never work again. Default: 0. Needs feature level 3.
+	// How many damaged seeds operators give up. Their codes never work again. Default: 0.
 	Lose uint32 `json:"lose,omitzero"`
 	// For the CA: continue even if some clients haven't reported the new root.
 	CutOff bool `json:"cut_off,omitzero"`
@@ -241,7 +241,7 @@ type SafeReport struct {
 	Signature []byte `json:"signature,omitzero" maxLength:"256"`
 	// Nodes that the safe doesn't admit, though they were approved.
 	Refused []string `json:"refused,omitzero" maxItems:"1024"`
-	// Send it only from feature level 6 on.
+	// What the safe says about its own module.
 	Label *SafeLabel `json:"label,omitzero"`
 	// The other keys of a rotation of all keys, wrapped and signed, as CBOR.
 	KeySet []byte `json:"key_set,omitzero" maxLength:"16384"`
@@ -261,8 +261,8 @@ type ResealedBlob struct {
 type SealedBlob struct {
 	Version uint32 `json:"version"`
 	Blob    []byte `json:"blob"`
-	// The whole record of a seed, and whose it is, as CBOR. Nodes send it from feature level 3 on, if the safe has signed its
-	// report. Keys have none.
+	// The whole record of a seed, and whose it is, as CBOR. Nodes send it if the safe has signed its report.
+	// Keys have none.
 	Placed []byte `json:"placed,omitzero"`
 }
 

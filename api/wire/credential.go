@@ -35,8 +35,8 @@ type Credential struct {
 	// proves nothing until an enroller lifts that.
 	State   string    `json:"state" enum:"active,pending,lost,erased,suspended"`
 	AddedAt time.Time `json:"added_at"`
-	// When it last authenticated the user. Absent if no use is recorded. Below feature level 7, that leaves out SMS,
-	// calls, a device's answers to prompts, and the recovery key.
+	// When it last authenticated the user. Absent if no use is recorded. Releases before 1.9 didn't record
+	// SMS, calls, a device's answers to prompts, and the recovery key.
 	UsedAt time.Time `json:"used_at,omitzero"`
 	// When it was reported lost or erased.
 	ReportedAt time.Time `json:"reported_at,omitzero"`
@@ -46,10 +46,9 @@ type Credential struct {
 	SuspendedBy *Requester `json:"suspended_by,omitzero"`
 	// When it expires. Absent: it never expires.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	// Changes whenever the proofs that were made with it are revoked: see Proof. Absent while it can't be used, and
-	// below feature level 5.
+	// Changes whenever the proofs that were made with it are revoked: see Proof. Absent while it can't be used.
 	Generation string `json:"generation,omitzero" example:"5f1b7c0de2a94c3880d6b1a7e49f2c35"`
-	// What access rules ask beside its own method. Only in a tenant with rules, and from feature level 7 on.
+	// What access rules ask beside its own method. Only in a tenant with rules.
 	Inherited *Inheritance `json:"inherited,omitzero"`
 	// An authenticator whose seed was shown, and of which no code was right yet. It is no factor. It expires with its invitation, or
 	// else after 30 days.
@@ -112,11 +111,11 @@ type CredentialChange struct {
 	SystemVersion string `json:"system_version,omitzero" maxLength:"128" example:"26.1"`
 	// For a device: whether someone is signed in on it. Only the list shows it; trust doesn't change.
 	SignedIn *bool `json:"signed_in,omitzero"`
-	// For a device or a passkey: it is lost or erased. Its trust ends on all nodes. From feature level 8 on, a loss
-	// also revokes all app passwords, a pending recovery, and all proofs and sessions but those of Step-Up.
+	// For a device or a passkey: it is lost or erased. Its trust ends on all nodes. A loss also revokes all app
+	// passwords, a pending recovery, and all proofs and sessions but those of Step-Up.
 	State string `json:"state,omitzero" enum:"lost,erased"`
 	// For a device: its new push subscription. Empty: it has none any more. Nobody is notified, and no proof is
-	// revoked. Needs feature level 5.
+	// revoked.
 	Push *string `json:"push,omitzero" maxLength:"4096"`
 }
 
@@ -143,12 +142,12 @@ type Device struct {
 	// Only in requests: the P-256 key of the device, PKIX DER.
 	PublicKey []byte `json:"public_key,omitzero" maxLength:"1024"`
 	// How front-ends reach the device, such as a sealed Web Push subscription; at most 4096 bytes. Nodes don't look into it, and show
-	// it only to verifiers and enrollers. It isn't kept below feature level 5.
+	// it only to verifiers and enrollers.
 	Push string `json:"push,omitzero" maxLength:"4096"`
 	// The device has a push subscription. A device of the platform web needs one for push notifications.
 	HasPush bool `json:"has_push,omitzero" readOnly:"true"`
 	// The key has never been stored without a lock that verifies the owner, such as a passkey's. Say so when you add the device: it
-	// can't be changed. It isn't kept below feature level 5.
+	// can't be changed.
 	Locked bool `json:"locked,omitzero"`
 	// For the platform web: from when the device can ask for a password reset. Absent: it can't. See allow_web_reset in the policy.
 	PasswordResetFrom time.Time `json:"password_reset_from,omitzero" readOnly:"true"`
@@ -191,7 +190,7 @@ type Phone struct {
 	Number Secret `json:"number,omitzero" minLength:"8" maxLength:"16" example:"+41445550167"`
 	// Only in requests: send the code that confirms the phone at once.
 	Channel string `json:"channel,omitzero" enum:"text,voice"`
-	// Only in requests: the language of that code, as a BCP 47 tag. Ignored below feature level 5.
+	// Only in requests: the language of that code, as a BCP 47 tag.
 	Language string `json:"language,omitzero" maxLength:"35" pattern:"^[A-Za-z0-9-]*$" example:"de"`
 	// The end of the number.
 	Masked string `json:"masked,omitzero" readOnly:"true" example:"•••• •• 67"`

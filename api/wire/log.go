@@ -78,7 +78,7 @@ type LogQuery struct {
 	// The node that used the key.
 	Node string `json:"node,omitzero" maxLength:"512" example:"n1"`
 	// Returns no entries. begin: logs that an export begins; from and to describe it, and can be days. names: returns a page of account
-	// names, if operators have granted that with names_of. It needs feature level 6.
+	// names, if operators have granted that with names_of.
 	Export string `json:"export,omitzero" enum:"begin,names"`
 }
 
@@ -191,6 +191,6 @@ type CosignedCheckpointQuery struct {
 type LogRemark struct {
 	Text string `json:"text" minLength:"1" maxLength:"128" example:"Maintenance of n2 begins"`
 	// Also acknowledges the warning about the software modules that hold the keys now, or have held them. The text is
-	// the reason. A later module warns again. Needs feature level 6.
+	// the reason. A later module warns again.
 	AcknowledgeSoftware bool `json:"acknowledge_software,omitzero"`
 }

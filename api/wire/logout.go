@@ -4,7 +4,7 @@ package wire
 type Logouts struct {
 	// At most 64 for each client, in the order in which to deliver them.
 	Logouts []Logout `json:"logouts"`
-	// The clients that have logouts, due or not. Nodes of release 1.10 omit the list.
+	// The clients that have logouts, due or not.
 	Queues []LogoutQueue `json:"queues,omitzero"`
 }
 
@@ -24,7 +24,7 @@ type Logout struct {
 	// The claim sid of the ID token, and so of the logout token.
 	SID string `json:"sid"`
 	// new: nobody has taken it yet. unreachable: it was taken, and no answer was reported. scheduled: it is due again
-	// after an answer. Nodes of release 1.10 omit it.
+	// after an answer.
 	State string `json:"state,omitzero" enum:"new,unreachable,scheduled"`
 }
 

@@ -29,7 +29,7 @@ type Invitation struct {
 	ReadyAt   time.Time `json:"ready_at"`
 	ExpiresAt time.Time `json:"expires_at"`
 	// The first 8 bytes of the SHA-256 of its token, in hexadecimal. With it, a front-end can tell that a link is out of date without
-	// using it. Absent in the answers of release 1.6.
+	// using it.
 	Fingerprint string `json:"fingerprint,omitzero" example:"5f1b7c0de2a94c38"`
 }
 
@@ -45,17 +45,17 @@ type Resets struct {
 	// Required, except with link.
 	Accounts []Reset `json:"accounts,omitzero" minItems:"1" maxItems:"50"`
 	// Link accounts to their users' ids in the directory. Send it instead of accounts. In a tenant that isn't
-	// managed, operators sign it. It needs feature level 5.
+	// managed, operators sign it.
 	Link *Links `json:"link,omitzero"`
 	// Only unlock the accounts. No credential is revoked, and no invitation is issued.
 	Unlock bool `json:"unlock,omitzero"`
-	// Only lift the suspension of each account, or of its named credentials. That of the directory stays. It needs feature level 5.
+	// Only lift the suspension of each account, or of its named credentials. That of the directory stays.
 	Resume bool `json:"resume,omitzero"`
-	// Only issue an invitation, which adds a credential. None is revoked. It needs feature level 5.
+	// Only issue an invitation, which adds a credential. None is revoked.
 	Invite bool `json:"invite,omitzero"`
-	// Only give each account a temporary pass, which works for so many hours after the wait of a reset. It needs feature level 5.
+	// Only give each account a temporary pass, which works for so many hours after the wait of a reset.
 	PassHours int `json:"pass_hours,omitzero" minimum:"0" maximum:"168"`
-	// The call that has led to this request. Officers sign it, and the audit log records it. It needs feature level 9.
+	// The call that has led to this request. Officers sign it, and the audit log records it.
 	SupportCase SupportCase `json:"support_case,omitzero"`
 }
 
@@ -89,7 +89,7 @@ type Officers struct {
 	// How long an invitation or a pass waits for a veto.
 	WaitMinutes int       `json:"wait_minutes"`
 	List        []Officer `json:"list"`
-	// A request to them can have a support_case, because the cluster has reached feature level 9.
+	// Always true: a request to them can have a support_case.
 	SignSupportCases bool `json:"sign_support_cases,omitzero"`
 }
 
@@ -140,8 +140,7 @@ type AccountQuery struct {
 	Limit int `json:"limit,omitzero" minimum:"0" maximum:"2000"`
 	// Give each account's labels too.
 	Labels bool `json:"labels,omitzero"`
-	// Count the tenant's failures, locks and resets from this time on: see activity. Only for the help desk and officers. It needs
-	// feature level 5.
+	// Count the tenant's failures, locks and resets from this time on: see activity. Only for the help desk and officers.
 	ActivityFrom time.Time `json:"activity_from,omitzero"`
 	// Count them until just before this time, which is at most 26 hours later. Required with activity_from.
 	ActivityTo time.Time `json:"activity_to,omitzero"`

@@ -9,7 +9,8 @@ const (
 
 // Modules sums up the modules that hold the cluster's keys, or have held them.
 type Modules struct {
-	// Whether the safe is hardware or software. A cluster of an earlier release learns it in its first ceremony at feature level 6.
+	// Whether the safe is hardware or software. A cluster that was created before release 1.8 learns it in its next
+	// ceremony.
 	SafeKind string `json:"safe_kind" enum:"hardware,software,unknown"`
 	// Whether the keys are or were in a safe in software.
 	SafeEverInSoftware bool `json:"safe_ever_in_software,omitzero"`

@@ -90,7 +90,7 @@ type NoticeData struct {
 	// The name of the credential.
 	Name string `json:"name,omitzero"`
 	// For credential.added and removed: the authenticator has had no correct code, so it isn't a factor. If it gets
-	// one, credential.confirmed follows. This field and the next four are absent below feature level 5.
+	// one, credential.confirmed follows.
 	Unused bool `json:"unused,omitzero"`
 	// For credential.added and confirmed: a user has set up a passkey, a device or an authenticator, and had no factor before.
 	First bool `json:"first,omitzero"`

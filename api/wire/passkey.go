@@ -20,7 +20,7 @@ type PasskeyRequest struct {
 	// The token of an invitation. The sign-in begins only if the token works, and doesn't use it up.
 	Invitation Secret `json:"invitation,omitzero" maxLength:"64"`
 	// The origin of your page. Only a response from there counts, and the challenge covers it. Default: any that the
-	// policy lists. It needs feature level 6.
+	// policy lists.
 	Origin string `json:"origin,omitzero" maxLength:"128"`
 }
 
@@ -36,7 +36,7 @@ const (
 
 // PasskeyChange is a change that the owner signs. Finish the sign-in, and name it in Step-Up when you send the change.
 type PasskeyChange struct {
-	// remove_credential also allows reporting the credential lost. dismiss_warnings needs feature level 9.
+	// remove_credential also allows reporting the credential lost.
 	Action string `json:"action" enum:"add_passkey,remove_credential,keys_only_on,keys_only_off,delete_account,dismiss_warnings"`
 	// For remove_credential: its id. For keys_only_on: the ids of all passkeys of the account.
 	Credentials []string `json:"credentials,omitzero" maxItems:"10"`
@@ -150,7 +150,7 @@ type PasskeyPolicy struct {
 	UserVerification bool `json:"user_verification,omitzero"`
 	// Passkeys that can be synced are rejected.
 	DeviceBound bool `json:"device_bound,omitzero"`
-	// A sign-in can name its origin. Absent below feature level 6.
+	// Always true: a sign-in can name its origin.
 	BindsOrigin bool `json:"binds_origin,omitzero"`
 }
 

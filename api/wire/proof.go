@@ -5,10 +5,10 @@ package wire
 type Proof struct {
 	// The credential that was used. For a code that was sent, it is the phone or the device that got it.
 	Credential string `json:"credential" example:"c4tq7m2zyh5wn8kd"`
-	// The generation that the credential had. Absent below feature level 5.
+	// The generation that the credential had.
 	Generation string `json:"generation,omitzero" example:"5f1b7c0de2a94c3880d6b1a7e49f2c35"`
 	// The purpose of the sign-in. If the id of a sign-in has passed through other hands, check that this is the purpose that you began.
 	Purpose string `json:"purpose" enum:"device,browser,change,password_reset,legacy"`
-	// How the code reached the phone. Absent for other methods, and below feature level 5.
+	// How the code reached the phone. Absent for other methods.
 	Channel string `json:"channel,omitzero" enum:"text,voice"`
 }

@@ -21,7 +21,7 @@ const (
 const AllSessions = "all"
 
 // NewSession ties a sign-in to a key that only the user's browser keeps. The accepted proof then opens the sessions, and the sign-in
-// is a step-up only with that key's signature. api/REFERENCE.md has the signed bytes.
+// is a step-up only with that key's signature. "Sessions in the cluster" in api-reference.md has the signed bytes.
 type NewSession struct {
 	// A new Ed25519 public key, 32 bytes.
 	Key []byte `json:"key" maxLength:"44"`
@@ -71,14 +71,14 @@ type TokenRequest struct {
 	Service string `json:"service,omitzero" maxLength:"128" example:"Wiki"`
 	// Only ask whether the grant's token still counts, as for userinfo. Nothing is spent or logged.
 	Confirm bool `json:"confirm,omitzero"`
-	// Lets auditors check the token. It is ignored below feature level 7, and nodes before release 1.9 reject the field.
+	// Lets auditors check the token.
 	Statement *TokenStatement `json:"statement,omitzero"`
 	// The client takes back-channel logouts. The token's sid must then be the session's id, a dot and the grant's id.
-	// It is ignored below feature level 8, and nodes up to release 1.9 reject the field.
 	BackChannelLogout bool `json:"backchannel_logout,omitzero"`
 }
 
-// TokenStatement describes the ID token that you are about to sign, for the log. api/REFERENCE.md has the hashed bytes.
+// TokenStatement describes the ID token that you are about to sign, for the log.
+// "Sessions in the cluster" in api-reference.md has the hashed bytes.
 type TokenStatement struct {
 	// The claim strongroom_salt. Draw at least 128 random bits for each token. It isn't logged.
 	Salt string `json:"salt" minLength:"22" maxLength:"64"`

@@ -30,8 +30,7 @@ type NewSignIn struct {
 	Purpose string `json:"purpose,omitzero" enum:"device,browser,change,password_reset,legacy"`
 	// The device or browser on which the user signs in.
 	Device *Device `json:"device,omitzero"`
-	// What the user signs in to, for their devices to show. Default for the purpose legacy: the name in device. It isn't kept below
-	// feature level 5.
+	// What the user signs in to, for their devices to show. Default for the purpose legacy: the name in device.
 	Service string `json:"service,omitzero" maxLength:"128" example:"Wiki"`
 	// The IP address of the user. Only the approximate place is kept.
 	Address string `json:"address,omitzero" maxLength:"45" example:"203.0.113.7"`
@@ -43,7 +42,7 @@ type NewSignIn struct {
 	BrowserToken Secret `json:"browser_token,omitzero" maxLength:"256"`
 	// Answer with the options for a passkey, if the tenant has passkeys. Not with the purpose legacy.
 	Passkey *PasskeyRequest `json:"passkey,omitzero"`
-	// With the purpose browser or change. It needs feature level 6.
+	// With the purpose browser or change.
 	Session *NewSession `json:"session,omitzero"`
 }
 
@@ -77,7 +76,7 @@ type SignIn struct {
 	Unreachable bool `json:"unreachable,omitzero"`
 	// What can finish the sign-in, while it is open. Offer nothing else. If it is empty, nothing can: the account or the tenant takes only
 	// passkeys. A name without an account pretends to have some. So that accounts look like such names, one without a factor that works
-	// lists otp, and one with a device lists backup_code. Absent in the answers of release 1.6. New values can be added.
+	// lists otp, and one with a device lists backup_code. New values can be added.
 	Methods []string `json:"methods,omitzero" enum:"passkey,otp,push,phone,backup_code"`
 	// The phones to which a code can be sent.
 	Phones  []PhoneChoice `json:"phones"`

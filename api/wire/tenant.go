@@ -121,26 +121,25 @@ type Policy struct {
 	// is older than this setting becomes managed after removal_days, and its owner is notified first.
 	Managed bool `json:"managed,omitzero"`
 	// A sign-in is the proof for a change of the account only with the signature of its session's key, as the portal sends it.
-	// So no other client can use a user's sign-in to add a factor. It needs feature level 7.
+	// So no other client can use a user's sign-in to add a factor.
 	SignedStepUps bool `json:"signed_step_ups,omitzero"`
 	// The cluster demands a fresh second factor to remove or resume a factor, to add an app password, and for a
 	// password change with security. It also keeps the last working factor, and applies the rules for temporary passes
-	// and passkey_required. Without it, each front-end has to do that. It needs feature level 9.
+	// and passkey_required. Without it, each front-end has to do that.
 	EnforceStepUps bool `json:"enforce_step_ups,omitzero"`
-	// Who signs resets and unlocks. Each is a name, a space and an SSH public key. From feature level 5 on, it can be a name,
+	// Who signs resets and unlocks. Each is a name, a space and an SSH public key. It can also be a name,
 	// account= with their own account, and up to four SSH keys and passkeys. Default: the operators.
 	Officers []string `json:"officers,omitzero" maxItems:"32"`
-	// The exact origins of the help desk's pages, on which officers sign with passkeys. None can be in passkey_origins. It needs
-	// feature level 5.
+	// The exact origins of the help desk's pages, on which officers sign with passkeys. None can be in passkey_origins.
 	OfficerOrigins []string `json:"officer_origins,omitzero" maxItems:"8"`
 	// How many officers must sign. With 1, each of them can take over any account. Default: 2.
 	OfficerApprovals int `json:"officer_approvals,omitzero" minimum:"0" maximum:"8"`
 	// How long an invitation or a temporary pass of officers waits, so that the owner can stop it. Default: 0.
 	ResetWaitMinutes int `json:"reset_wait_minutes,omitzero" minimum:"0" maximum:"10080"`
 	// How many days auditors can still get the name, the login and the dates of an erased account. A lower number also
-	// erases the names that are kept already. It needs feature level 6. Default: 0.
+	// erases the names that are kept already. Default: 0.
 	KeepNamesDays int `json:"keep_names_days,omitzero" minimum:"0" maximum:"3660"`
-	// The log has the country of each sign-in that begins with an address, for ever. It needs a database of places, and feature level 6.
+	// The log has the country of each sign-in that begins with an address, for ever. It needs a database of places.
 	LogCountries bool `json:"log_countries,omitzero"`
 	// The relying party of passkeys: the domain of your sign-in pages, or a parent of it. Passkeys work only for the one for which
 	// they were created, so don't change it. Absent: there are no passkeys.
@@ -160,15 +159,15 @@ type Policy struct {
 	// The groups that rules name: for each name of your choice, the objectGUID or entryUUID. At most 200.
 	Groups map[string]string `json:"groups,omitempty"`
 	// The names in groups that count as empty while the directory shows no members of them, or doesn't contain them.
-	// Members that are only hidden then escape the rules. It needs feature level 7.
+	// Members that are only hidden then escape the rules.
 	GroupsMayBeEmpty []string `json:"groups_may_be_empty,omitzero" maxItems:"200"`
-	// Access rules for the portal and the connectors. The first that matches decides. They need feature level 6.
+	// Access rules for the portal and the connectors. The first that matches decides.
 	Rules []Rule `json:"rules,omitzero" maxItems:"100"`
-	// The names of the clients whose sign-ins are rejected if they ignore the rules, as connectors before 1.8 do.
+	// The names of the clients whose sign-ins are rejected if they ignore the rules.
 	// PAM, privacyIDEA and LemonLDAP obey all rules if they are listed, and otherwise those that name their service.
 	RuleClients []string `json:"rule_clients,omitzero" maxItems:"32"`
-	// Until then, enrol_accounts sign in to enrol_applications with their password alone. At most 90 days ahead. It needs managed,
-	// fold_names and feature level 6.
+	// Until then, enrol_accounts sign in to enrol_applications with their password alone. At most 90 days ahead. It needs
+	// managed and fold_names.
 	EnrolUntil time.Time `json:"enrol_until,omitzero"`
 	// The services of RADIUS gateways, and the ids of OpenID clients with ask_password, for which enrol_until applies.
 	EnrolApplications []string `json:"enrol_applications,omitzero" maxItems:"32"`

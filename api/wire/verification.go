@@ -124,9 +124,9 @@ type Verification struct {
 	Address string `json:"address,omitzero" maxLength:"64" example:"192.0.2.7"`
 	// Answer with a proof that the attempt is in the audit log.
 	Receipt bool `json:"receipt,omitzero"`
-	// Spend a value of your own instead of checking a proof. Needs feature level 4.
+	// Spend a value of your own instead of checking a proof.
 	Ticket *Ticket `json:"ticket,omitzero"`
-	// Ask for the policy's enrol_until instead of checking a proof. Needs the header Access-Rules, and feature level 6.
+	// Ask for the policy's enrol_until instead of checking a proof. Needs the header Access-Rules.
 	Waiver *WaiverRequest `json:"waiver,omitzero"`
 }
 
@@ -143,7 +143,7 @@ type Ticket struct {
 	// Only reserve the ticket. From then on it is spent for everyone but this holder.
 	Keep bool `json:"keep,omitzero"`
 	// The ticket expires after 25 hours, or when the account has had 32 newer ones of this kind: for a session. Always the same
-	// for an id. Needs feature level 5.
+	// for an id.
 	LongLived bool `json:"long_lived,omitzero"`
 }
 
@@ -171,7 +171,7 @@ type CodeRequest struct {
 	SignIn string `json:"sign_in,omitzero" maxLength:"64" example:"mfzgk5dfon2gs3th"`
 	// The recovery that the code is for.
 	Recovery string `json:"recovery,omitzero" maxLength:"64"`
-	// The language in which the user has asked, as a BCP 47 tag. The gateway gets it. Ignored below feature level 5.
+	// The language in which the user has asked, as a BCP 47 tag. The gateway gets it.
 	Language string `json:"language,omitzero" maxLength:"35" pattern:"^[A-Za-z0-9-]*$" example:"de"`
 	// A device asks again for the code of a sign-in that it allowed.
 	Signed *Signed `json:"signed,omitzero"`

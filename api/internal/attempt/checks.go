@@ -18,7 +18,7 @@ func (TooSoonError) Error() string { return "no code can be judged so soon after
 
 // checkPasskeyRequired is for codes without a sign-in. Apply refuses them too, but charges for them because they were compared. So
 // after the first failure they aren't compared: a program that repeats its code must not lock the account.
-// From feature level 7 on, a code for signing in is never compared, and goes on to Apply, which logs its refusal.
+// A code for signing in is never compared, and goes on to Apply, which logs its refusal.
 func (e evaluation) checkPasskeyRequired() error {
 	if e.state == nil || e.state.Failures == 0 || e.state.Answered(e.cmd.Request, e.cmd.Time) {
 		return nil

@@ -23,8 +23,12 @@ type comparer interface {
 func (e evaluation) compareUnlessRepeated(ctx context.Context, proof comparer, text string, repeat *[]byte) (err error) {
 	compareFirst := e.state == nil || len(e.state.WrongTexts) == 0
 	if compareFirst {
-		if right, err := proof.compare(ctx, e); err != nil || right || !e.Node.AtLevel(levelWrongCodeCountsOnce) {
+		isRight, err := proof.compare(ctx, e)
+		if err != nil {
 			return err
+		}
+		if isRight {
+			return nil
 		}
 	}
 	if *repeat, err = e.computeRepeatMAC(ctx, text); err != nil {

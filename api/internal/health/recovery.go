@@ -18,7 +18,6 @@ import (
 // recoveryFacts are all that the verdict on a recovery depends on.
 type recoveryFacts struct {
 	now        time.Time
-	level      uint32
 	basis      machine.RestoreBasis
 	isRotating bool // a version is approved, and isn't active yet
 	roster     machine.Roster
@@ -42,7 +41,7 @@ type recoveryFacts struct {
 // JudgeRecovery says whether the cluster could be restored if all nodes were lost. It reads only this node's state.
 func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecovery, error) {
 	f := &recoveryFacts{
-		level: status.Level, isRotating: status.Wrapping.Next != 0, scheduled: status.LastBackup, node: status.Node,
+		isRotating: status.Wrapping.Next != 0, scheduled: status.LastBackup, node: status.Node,
 		now:      m.node.Now(),
 		lacksPIN: m.node.LacksPIN || strings.Contains(status.Info.Warning, hsm.WarningKeyWithoutPIN),
 	}
@@ -118,9 +117,6 @@ func (f *recoveryFacts) chooseVerdict() (verdict, reason, next string) {
 	}
 
 	switch {
-	case f.level < machine.LevelDrills:
-		return wire.VerdictNotProved, fmt.Sprintf("only a cluster with feature level %d records drills", machine.LevelDrills),
-			"Upgrade all nodes."
 	case drill != nil && drill.Problem != "" && f.isCurrent(drill.Backup):
 		return wire.VerdictNo, "the last drill has failed: " + drill.Problem,
 			"Mend that, and run `strongroom backup verify --safe FOLDER BACKUP` again."

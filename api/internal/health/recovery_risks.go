@@ -121,7 +121,7 @@ func checkApprovedSafe(f *recoveryFacts) []wire.Trouble {
 		fix += ` That must be the safe that the nodes have approved, not its copy. ` +
 			`If it is lost, see "Switch to the second safe" in keys.md.`
 	}
-	return warnIf(f.level >= machine.LevelDrills && problem != "", wire.Trouble{Text: "the safe " + problem, Fix: fix})
+	return warnIf(problem != "", wire.Trouble{Text: "the safe " + problem, Fix: fix})
 }
 
 // hasCurrentSafe reports whether any safe lacks nothing, by its last statement.
@@ -157,7 +157,7 @@ func checkSecondSafe(f *recoveryFacts) []wire.Trouble {
 			return nil
 		}
 	}
-	return warnIf(f.level >= machine.LevelDrills, t)
+	return []wire.Trouble{t}
 }
 
 func checkSpareOperator(f *recoveryFacts) []wire.Trouble {

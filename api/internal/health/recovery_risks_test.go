@@ -30,7 +30,7 @@ func TestRisksNameNodesWithoutACurrentRecoveryKey(t *testing.T) {
 func TestSafeWithoutTheNodesRecipientIsNotCurrent(t *testing.T) {
 	present, earlier := []byte("present"), []byte("earlier")
 	f := &recoveryFacts{
-		level: machine.LevelRecoveryKeys, approved: []byte("first"),
+		approved: []byte("first"),
 		safes: []machine.SafeStatement{
 			{Safe: []byte("first"), Recipients: [][]byte{present, earlier}},
 			{Safe: []byte("second"), Recipients: [][]byte{earlier}},
@@ -53,7 +53,7 @@ func TestSafeWithoutTheNodesRecipientIsNotCurrent(t *testing.T) {
 func TestRisksNameASecondSafeWithARetiredKey(t *testing.T) {
 	keys := []hsm.KeyCheck{{Name: hsm.KeyWrapping, Version: 1}, {Name: hsm.KeyWrapping, Version: 2}}
 	f := &recoveryFacts{
-		level: machine.LevelDrills, approved: []byte("first"), basis: machine.RestoreBasis{Keys: []uint32{2}},
+		approved: []byte("first"), basis: machine.RestoreBasis{Keys: []uint32{2}},
 		safes: []machine.SafeStatement{{Safe: []byte("first"), Keys: keys[1:]}, {Safe: []byte("second"), Keys: keys}},
 	}
 	if risks := checkSecondSafe(f); len(risks) != 1 || !strings.Contains(risks[0].Text, "retired version") {
@@ -83,7 +83,7 @@ func TestRisksNameTheSettingOfAPINInClear(t *testing.T) {
 // After a restore with the second safe, no ceremony with that safe brings the approved one up to date.
 func TestOutdatedSafeIsToldFromItsCurrentCopy(t *testing.T) {
 	f := &recoveryFacts{
-		level: machine.LevelDrills, approved: []byte("first"), basis: machine.RestoreBasis{Epoch: 2},
+		approved: []byte("first"), basis: machine.RestoreBasis{Epoch: 2},
 		safes: []machine.SafeStatement{{Safe: []byte("first")}, {Safe: []byte("second")}},
 	}
 	if risks := checkApprovedSafe(f); len(risks) != 1 || strings.Contains(risks[0].Fix, "second safe") {

@@ -19,7 +19,7 @@ func newProvedFacts() *recoveryFacts {
 		Made: account.Time(now.UnixMilli()), Basis: machine.RestoreBasis{Epoch: 1, Keys: []uint32{1}},
 	}
 	return &recoveryFacts{
-		now: now, level: machine.LevelDrills, basis: backup.Basis,
+		now: now, basis: backup.Basis,
 		drills: machine.DrillRecord{Last: &machine.Drill{Backup: backup}, LastTime: backup.Made, Backup: &backup},
 	}
 }

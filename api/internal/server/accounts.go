@@ -48,8 +48,8 @@ Only an enroller can lift a suspension here; officers do it with a proposal. The
 independent. With the policy enforce_step_ups, lifting that of a credential needs a Step-Up, and a request whose Step-Up
 names a temporary pass can suspend only that pass.
 
-From feature level 5 on, the proofs from before a suspension stay revoked when it is lifted: see Proof. The suspension of an account also
-cancels its open sign-ins and, from level 8 on, a pending recovery.`,
+The proofs from before a suspension stay revoked when it is lifted: see Proof. The suspension of an account also
+cancels its open sign-ins and a pending recovery.`,
 		(*API).putSuspension),
 	newOperation("POST /v1/accounts/{account}/vetoes", verifier|enroller, "veto", "Stop a deletion, a recovery, a reset or a temporary pass", `
 For the link in your message about it. It works while the account is locked, and needs no device and no phone.`,
@@ -65,7 +65,7 @@ With keys_only, the account accepts only passkeys. It needs two usable ones. To 
 that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
 	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Report a password change", `
-App passwords and open sign-ins are revoked, and from feature level 6 on, all proofs: each credential gets a new
+App passwords, open sign-ins and all proofs are revoked: each credential gets a new
 generation. The sign-in in Step-Up remains valid as a step-up.
 If password_watch says that the account is at risk, trusted browsers and a pending recovery end too.
 With security, browsers and devices are removed too, and authenticators, passkeys and
@@ -85,7 +85,7 @@ func (a *API) putAccount(ctx context.Context, c *call, r *wire.NewAccount) (*wir
 	if r.Class != nil {
 		class = *r.Class
 	}
-	person, err := a.newSetPerson(ctx, r.Person)
+	person, err := newSetPerson(r.Person)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	}
 
 	for i := range w.Credentials {
-		w.Credentials[i].Generation = a.proofGeneration(state, w.Credentials[i].ID)
+		w.Credentials[i].Generation = state.ProofGeneration(w.Credentials[i].ID)
 		w.Credentials[i].Inherited = wireInheritance(policy, state, w.Credentials[i].ID, now)
 	}
 	if state.Access.Recovery.Running(now) {
@@ -212,9 +212,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	}
 	w.Verdict = decideVerdict(policy, state, now, w.Waiver != nil)
 
-	if policy.Level >= account.LevelDismissals {
-		w.WarningsVersion = state.WarningsVersion()
-	}
+	w.WarningsVersion = state.WarningsVersion()
 	w.PasswordWatch = wirePasswordWatch(state)
 	w.Person, w.Directory = wirePerson(state)
 	if err := a.addWebAppFields(c, w, policy, state); err != nil {
@@ -302,7 +300,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}
 		w.Passkeys.UserVerification, w.Passkeys.DeviceBound = policy.PasskeyUserVerification, policy.PasskeyDeviceBound
 		w.Passkeys.OfficerOrigins = policy.OfficerOrigins
-		w.Passkeys.BindsOrigin = a.node.AtLevel(account.LevelSignInOrigins)
+		w.Passkeys.BindsOrigin = true
 	}
 
 	if w.Officers, err = a.readOfficers(c, policy); err != nil {
@@ -319,7 +317,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 		}
 	}
 	if r.Person != "" {
-		if w.Account, err = a.findAccountOfPerson(ctx, c, r.Person); err != nil {
+		if w.Account, err = a.findAccountOfPerson(c, r.Person); err != nil {
 			return nil, err
 		}
 		r.Account = w.Account

@@ -36,9 +36,6 @@ func (a *API) countActivity(ctx context.Context, c *call, r *wire.AccountQuery) 
 	if period := r.ActivityTo.Sub(r.ActivityFrom); r.ActivityFrom.IsZero() || period <= 0 || period > maxActivityPeriod {
 		return nil, invalidField("activity_to", "must be after activity_from, by at most 26 hours")
 	}
-	if err := a.node.NeedLevel(ctx, levelActivity); err != nil {
-		return nil, err
-	}
 
 	select {
 	case a.activityTurn <- struct{}{}:

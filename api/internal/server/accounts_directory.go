@@ -15,12 +15,9 @@ A disabled user loses their sessions and a pending recovery. A password change a
 disabling also revokes trusted browsers and app passwords. Any other change revokes nothing: end its sessions by their
 password_mark.
 
-A report without news isn't logged, and its answer has no entry. It needs feature level 8.`, (*API).reportDirectory)
+A report without news isn't logged, and its answer has no entry.`, (*API).reportDirectory)
 
 func (a *API) reportDirectory(ctx context.Context, c *call, r *wire.DirectoryReport) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, account.LevelContainment); err != nil {
-		return nil, err
-	}
 	state, err := a.node.Current(ctx, c.Tenant, c.Account)
 	if err != nil {
 		return nil, err

@@ -33,12 +33,9 @@ notified, with a veto token.
 Alternatively, officers can unlock an account, lift a suspension, invite its owner to add a credential, give them a temporary pass, or give
 accounts their directory ids. An invitation and a pass have the waiting period and the veto of a reset. No officer approves for their own account.
 
-From feature level 5 on, the help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link
+The help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link
 in a tenant that isn't managed.`, (*API).resetAccounts).withStatusCreated(),
 }
-
-// levelTenantRefusals is the feature level from which the log records that a client has named another tenant.
-const levelTenantRefusals = 7
 
 // resolveTenantAndAccount fills in the tenant of an operator or officer, and the name under which the account is stored.
 func (a *API) resolveTenantAndAccount(ctx context.Context, o *operation, c *call) (err error) {
@@ -46,7 +43,7 @@ func (a *API) resolveTenantAndAccount(ctx context.Context, o *operation, c *call
 		switch {
 		case len(named) > 1 || len(named) == 1 && (!node.ValidName(named[0]) || c.Tenant != "" && c.Tenant != named[0]):
 			isOtherTenant := func(name string) bool { return c.Tenant != "" && name != c.Tenant }
-			if slices.ContainsFunc(named, isOtherTenant) && a.node.AtLevel(levelTenantRefusals) {
+			if slices.ContainsFunc(named, isOtherTenant) {
 				a.node.NoteRefusal(c.Caller, o.pattern)
 			}
 			return invalidField("Tenant", "must be the name of one tenant, and your own if you belong to one")
@@ -75,15 +72,6 @@ func (a *API) lookUpOfficerName(ctx context.Context, c *call) (string, error) {
 }
 
 func (a *API) createInvitation(ctx context.Context, c *call, r *wire.NewInvitation) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, levelInvitations); err != nil {
-		return nil, err
-	}
-
-	if r.Mail != 0 || r.Unsent {
-		if err := a.node.NeedLevel(ctx, levelPeople); err != nil {
-			return nil, err
-		}
-	}
 	if r.Unsent {
 		return a.returnMail(ctx, c, r)
 	}
@@ -114,7 +102,7 @@ func (a *API) createInvitation(ctx context.Context, c *call, r *wire.NewInvitati
 }
 
 // attachInvitation validates the invitation of a new credential, and stores it in the call.
-func (a *API) attachInvitation(ctx context.Context, c *call, r *wire.NewCredential) error {
+func attachInvitation(c *call, r *wire.NewCredential) error {
 	if r.Invitation.IsZero() {
 		return nil
 	}
@@ -124,7 +112,7 @@ func (a *API) attachInvitation(ctx context.Context, c *call, r *wire.NewCredenti
 	if c.invitation = strings.TrimSpace(r.Invitation.Reveal()); c.invitation == "" {
 		return node.ErrInvitation
 	}
-	return a.node.NeedLevel(ctx, levelInvitations)
+	return nil
 }
 
 // addManagementFields adds to an account's API form the fields for the organisation that manages it, such as whether it

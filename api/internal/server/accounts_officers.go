@@ -38,7 +38,7 @@ func checkCarriesProposals(s machine.State, c *call, tenant string) error {
 
 // readOfficers returns the tenant's officers if the caller is the help desk of a managed tenant, and nil otherwise.
 func (a *API) readOfficers(c *call, policy account.Policy) (*wire.Officers, error) {
-	if c.Role != node.Helpdesk || !a.node.AtLevel(levelHelpDesk) {
+	if c.Role != node.Helpdesk {
 		return nil, nil
 	}
 
@@ -48,8 +48,9 @@ func (a *API) readOfficers(c *call, policy account.Policy) (*wire.Officers, erro
 			return nil, err
 		}
 
-		w := &wire.Officers{Approvals: roster.Approvals, WaitMinutes: int(policy.ResetWaitMinutes)}
-		w.SignSupportCases = a.node.AtLevel(machine.LevelSupportCases)
+		w := &wire.Officers{
+			Approvals: roster.Approvals, WaitMinutes: int(policy.ResetWaitMinutes), SignSupportCases: true,
+		}
 		for _, o := range roster.Operators {
 			var own *account.State
 			if o.Account != "" {
@@ -96,9 +97,8 @@ func sshKeyOfPasskey(k *account.Passkey) string {
 	return sshpasskey.Key{RPID: k.RPID, Point: k.PublicKey}.String()
 }
 
-// checkOfficerEntries validates the officers of a new policy. It refuses entries that need a higher feature level, and
-// new passkeys that couldn't sign. The passkeys that are listed already aren't looked at: a lost one must not hold up
-// another change of the policy.
+// checkOfficerEntries validates the officers of a new policy. It refuses new passkeys that couldn't sign. The passkeys
+// that are listed already aren't looked at: a lost one must not hold up another change of the policy.
 func (a *API) checkOfficerEntries(ctx context.Context, tenant string, next *account.Policy) error {
 	officers, err := machine.ParseOfficers(next.Officers)
 	if err != nil {
@@ -106,9 +106,6 @@ func (a *API) checkOfficerEntries(ctx context.Context, tenant string, next *acco
 	}
 
 	if len(next.OfficerOrigins) > 0 || slices.ContainsFunc(officers, func(o machine.Operator) bool { return o.Account != "" }) {
-		if err := a.node.NeedLevel(ctx, levelHelpDesk); err != nil {
-			return err
-		}
 		if err := a.node.Sync(ctx); err != nil {
 			return err
 		}

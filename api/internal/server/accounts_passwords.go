@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -21,8 +20,7 @@ func (a *API) changePassword(ctx context.Context, c *call, r *wire.PasswordChang
 		if c.StepUp == "" || !r.Grant.IsZero() {
 			return nil, invalidField("password_mark", "needs the header Step-Up, and can't go with a grant")
 		}
-		err := cmp.Or(validateTexts("password_mark", r.PasswordMark), a.node.NeedLevel(ctx, account.LevelNewPasswordMarks))
-		if err != nil {
+		if err := validateTexts("password_mark", r.PasswordMark); err != nil {
 			return nil, err
 		}
 	}
@@ -34,7 +32,7 @@ func (a *API) changePassword(ctx context.Context, c *call, r *wire.PasswordChang
 			return doneAnswer(result), err
 		}
 		c.extendIdempotencyKey("security")
-		q.FollowsReset = a.node.AtLevel(account.LevelEnforcedStepUps)
+		q.FollowsReset = true
 		if q.Device == "" && account.CodeMethod(result.Credential) != wire.MethodPhone {
 			q.Device = strings.TrimPrefix(result.Credential, account.DeviceChannel(""))
 		}

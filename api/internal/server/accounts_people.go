@@ -15,14 +15,14 @@ import (
 )
 
 // newSetPerson validates the person in a request, and converts it to a command. It returns nil if r is nil.
-func (a *API) newSetPerson(ctx context.Context, r *wire.Person) (*account.SetPerson, error) {
+func newSetPerson(r *wire.Person) (*account.SetPerson, error) {
 	if r == nil {
 		return nil, nil
 	}
 	if r.Login != "" && !wire.IsAccountName(r.Login) {
 		return nil, invalidField("person.login", accountRule)
 	}
-	return &account.SetPerson{ID: r.ID, Login: r.Login, Renamed: r.Renamed}, a.node.NeedLevel(ctx, levelPeople)
+	return &account.SetPerson{ID: r.ID, Login: r.Login, Renamed: r.Renamed}, nil
 }
 
 // updatePerson stores a person's id, login and Renamed flag in an existing account, unless they are unchanged.
@@ -59,10 +59,7 @@ func (a *API) nameToShow(c *call) string {
 
 // findAccountOfPerson returns the name of the account that is linked to a person's id in the directory. The caller has
 // synchronised the node.
-func (a *API) findAccountOfPerson(ctx context.Context, c *call, id string) (string, error) {
-	if err := a.node.NeedLevel(ctx, levelPeople); err != nil {
-		return "", err
-	}
+func (a *API) findAccountOfPerson(c *call, id string) (string, error) {
 	name, err := node.View(a.node, func(s machine.State) (string, error) { return s.AccountOfPerson(c.Tenant, id) })
 	if err == nil && name == "" {
 		err = detailedError{node.ErrNotFound, "no account of the tenant has this person's id"}
@@ -88,9 +85,6 @@ func (a *API) linkAccounts(
 ) (*wire.Proposal, error) {
 	part, err := parseLinkPart(r)
 	if err != nil {
-		return nil, err
-	}
-	if err := a.node.NeedLevel(ctx, levelPeople); err != nil {
 		return nil, err
 	}
 	if r.Proposal != "" {

@@ -22,10 +22,10 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 	if err := a.authorizeProposerToOfficers(ctx, c, r); err != nil {
 		return nil, err
 	}
-	if err := a.validateOfficersAct(ctx, r); err != nil {
+	if err := validateOfficersAct(r); err != nil {
 		return nil, err
 	}
-	supportCase, err := a.parseSupportCase(ctx, c, r)
+	supportCase, err := parseSupportCase(c, r)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 
 	q := &machine.ResetAccounts{
 		Tenant: c.Tenant, Unlock: r.Unlock, Resume: r.Resume, Invite: r.Invite, PassHours: uint16(r.PassHours),
-		Explained: a.node.AtLevel(levelHelpDesk),
+		Explained: true,
 	}
 	for i := range r.Accounts {
 		reset, err := a.prepareAccountReset(ctx, c, policy, r, i)
@@ -66,7 +66,7 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 
 // parseSupportCase returns the support case of a request, or nil if it has none. The schema has checked how the caller
 // was verified.
-func (a *API) parseSupportCase(ctx context.Context, c *call, r *wire.Resets) (*machine.SupportCase, error) {
+func parseSupportCase(c *call, r *wire.Resets) (*machine.SupportCase, error) {
 	if r.SupportCase == (wire.SupportCase{}) {
 		return nil, nil
 	}
@@ -82,23 +82,19 @@ func (a *API) parseSupportCase(ctx context.Context, c *call, r *wire.Resets) (*m
 	}
 
 	supportCase := machine.SupportCase(r.SupportCase)
-	return &supportCase, a.node.NeedLevel(ctx, machine.LevelSupportCases)
+	return &supportCase, nil
 }
 
-// validateOfficersAct checks that the request asks officers for exactly one action, and that the cluster's feature
-// level supports it.
-func (a *API) validateOfficersAct(ctx context.Context, r *wire.Resets) error {
+// validateOfficersAct checks that the request asks officers for exactly one action.
+func validateOfficersAct(r *wire.Resets) error {
 	choices := []fieldChoice{{"accounts", len(r.Accounts) > 0, "unlock resume invite pass_hours"}, {"link", r.Link != nil, ""}}
 	acts := []extraField{{"unlock", r.Unlock}, {"resume", r.Resume}, {"invite", r.Invite}, {"pass_hours", r.PassHours != 0}}
 	if err := validateChoice(choices, acts...); err != nil {
 		return err
 	}
 	acts = slices.DeleteFunc(acts, func(f extraField) bool { return !f.present })
-	switch {
-	case len(acts) > 1:
+	if len(acts) > 1 {
 		return invalidField(acts[1].name, "can't be combined with "+acts[0].name)
-	case len(acts) == 1 && !r.Unlock:
-		return a.node.NeedLevel(ctx, levelHelpDesk)
 	}
 	return nil
 }
@@ -109,7 +105,7 @@ func (a *API) validateOfficersAct(ctx context.Context, r *wire.Resets) error {
 func (a *API) authorizeProposerToOfficers(ctx context.Context, c *call, r *wire.Resets) (err error) {
 	switch c.Role {
 	case node.Helpdesk:
-		if err := a.syncForProposals(ctx, c); err != nil {
+		if err := a.node.Sync(ctx); err != nil {
 			return err
 		}
 		_, err = node.View(a.node, func(s machine.State) (none, error) { return none{}, checkCarriesProposals(s, c, c.Tenant) })

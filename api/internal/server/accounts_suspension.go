@@ -25,26 +25,13 @@ func (a *API) putSuspension(ctx context.Context, c *call, r *wire.AccountSuspens
 		return nil, invalidField("credential", idRule)
 	}
 
-	level := uint32(levelAccountSuspension)
-	if len(r.Credentials) > 0 {
-		level = levelHelpDesk
-	}
-	if r.Stolen {
-		level = account.LevelTheftReports
-	}
-
 	if len(r.Credentials) > 0 && r.Credential != "" || slices.ContainsFunc(r.Credentials, func(id string) bool { return !isValidID(id) }) {
 		return nil, invalidField("credentials", "must be ids of credentials, and can't be combined with credential")
 	}
-	if err := a.node.NeedLevel(ctx, level); err != nil {
-		return nil, err
-	}
 
-	suspend := &account.Suspend{Credential: r.Credential, Credentials: r.Credentials, Lift: !r.Suspended, Stolen: r.Stolen}
-	if a.node.AtLevel(account.LevelEnforcedStepUps) {
-		suspend.SignIn = c.StepUp
+	suspend := &account.Suspend{
+		Credential: r.Credential, Credentials: r.Credentials, Lift: !r.Suspended, Stolen: r.Stolen, SignIn: c.StepUp,
 	}
-
 	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{Suspend: suspend})
 	if result.Outcome == account.StepUp {
 		return nil, detailedError{err, explainRefusedSuspension(suspend)}
@@ -74,9 +61,6 @@ func (a *API) putDirectorySuspension(ctx context.Context, c *call, r *wire.Accou
 		return nil, invalidField("delete", "needs suspended and directory")
 	}
 
-	if err := a.node.NeedLevel(ctx, levelPeople); err != nil {
-		return nil, err
-	}
 	if r.Delete {
 		return a.commitRemoval(ctx, c, account.Command{Delete: &account.Delete{Directory: true}})
 	}

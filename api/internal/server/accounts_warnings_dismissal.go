@@ -14,13 +14,9 @@ purpose change, and name it in Step-Up. Its factor must be older than warned_sin
 has to sign the action dismiss_warnings.
 
 The warnings then no longer make a password change revoke trusted browsers and app passwords. A suspension or a
-disabling still does. If no warning is open, nothing changes. It needs feature level 9.`, (*API).dismissWarnings)
+disabling still does. If no warning is open, nothing changes.`, (*API).dismissWarnings)
 
 func (a *API) dismissWarnings(ctx context.Context, c *call, r *wire.WarningDismissal) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, account.LevelDismissals); err != nil {
-		return nil, err
-	}
-
 	dismissal := &account.DismissWarnings{Version: r.WarningsVersion, SignIn: c.StepUp}
 	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{DismissWarnings: dismissal})
 	return answer, err

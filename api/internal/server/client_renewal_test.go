@@ -15,15 +15,12 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
-	"strongroom.internal/cluster/node/nodetest"
 )
 
 // admitted makes the folder of an auditor, and returns it with the auditor's identity.
 func (r *rig) admitted(t *testing.T, request wire.ClientRequest) (client.Folder, string) {
 	t.Helper()
-	nodetest.Eventually(t, func() error { return r.NeedLevel(t.Context(), 4) })
 	folder := client.Folder(t.TempDir())
 	public, err := folder.NewKey()
 	request.PublicKey, request.Role = public, "auditor"
@@ -179,7 +176,6 @@ func TestAdmissionUntilSuspensionOutlastsTheLongestLifetime(t *testing.T) {
 	r := newRigWith(t, func(c *node.Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(elapsed.Load())) }
 	})
-	nodetest.Eventually(t, func() error { return r.NeedLevel(t.Context(), machine.LevelUntilSuspended) })
 	const year = 365 * 86400
 	admitted, first := r.admitted(t, wire.ClientRequest{Name: "first", KeyLifetimeSeconds: year, UntilSuspended: true})
 	extended, second := r.admitted(t, wire.ClientRequest{Name: "second", KeyLifetimeSeconds: year})

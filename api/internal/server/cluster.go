@@ -45,18 +45,18 @@ Content-Digest has the SHA-256 of the whole response (RFC 9530). Without it, the
 backup make.`, (*API).serveBackup).withMaxWait(forever),
 	newOperation("POST /v1/backup-receipts", operator, "report-backup", "Report that a backup is stored", `
 The status then knows of it. A safe destroys no key because of this report alone. The command strongroom backup make
-sends this. Needs feature level 7.`, (*API).reportBackup),
+sends this.`, (*API).reportBackup),
 	newOperation("POST /v1/safes", operator, "report-safes", "Report the keys and the operators that each safe has", `
-It is rejected if the safe has other keys than the node. From feature level 7 on, the cluster records the statements of the
+It is rejected if the safe has other keys than the node. The cluster records the statements of the
 approved safe and of its copies. Each command that opens the safe sends this.`, (*API).reportSafes),
 	newOperation("GET /v1/safes", operator, "get-safe-history", "Read what a safe needs to catch up", `
 A ceremony reads this if the safe has missed a restore, or has lost its operators.json.`, (*API).getSafeHistory),
 	newOperation("POST /v1/safes/recipient", operator, "set-recovery-recipient",
 		"Let nodes generate recovery keys for the safe", `
-A ceremony calls this. Each node on the image then replaces the recovery key of its disk. Needs feature level 7.`,
+A ceremony calls this. Each node on the image then replaces the recovery key of its disk.`,
 		(*API).setRecoveryRecipient),
 	newOperation("POST /v1/drills", operator, "report-drill", "Report the result of a recovery drill", `
-It goes into the log with the safe's signature. The command is strongroom backup verify --safe. Needs feature level 7.`,
+It goes into the log with the safe's signature. The command is strongroom backup verify --safe.`,
 		(*API).reportDrill),
 	newOperation("DELETE /v1/nodes/{id}", operator, "remove-node", "Remove a node from the cluster", "", (*API).removeNode),
 }

@@ -36,12 +36,10 @@ If no response came and the old key is rejected, send the same request with the 
 	newOperation("POST /v1/clients/name-withholdings", operator, "withhold-names",
 		"Propose to withhold the names of accounts from an auditor", `
 The auditor loses names_of and the search by name, and still reads the log. One operator is enough, and only a new
-admission gives them back. It needs feature level 7.`, (*API).proposeToWithholdNames).withStatusCreated(),
+admission gives them back.`, (*API).proposeToWithholdNames).withStatusCreated(),
 	newOperation("POST /v1/suspensions", operator, "suspend", "Propose to suspend a client or a tenant, or to readmit it", `
 One operator is enough to suspend. Within a second, all nodes reject it, even on open connections. Nothing is lost. To reopen or
-extend many clients with one proposal, give extend.
-
-The field image is deprecated: use POST /v1/images and POST /v1/images/cancellations.`,
+extend many clients with one proposal, give extend.`,
 		(*API).suspendClientOrTenant).withStatusCreated(),
 }
 
@@ -63,7 +61,7 @@ func (a *API) admitClient(ctx context.Context, c *call, r *wire.ClientRequest) (
 	if r.Setup != nil {
 		return a.setUpTenant(ctx, c, r)
 	}
-	act, err := a.parseClientRequest(ctx, r)
+	act, err := a.parseClientRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +69,7 @@ func (a *API) admitClient(ctx context.Context, c *call, r *wire.ClientRequest) (
 }
 
 // parseClientRequest checks a client's name, key and lifetimes.
-func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*machine.AdmitClient, error) {
+func (a *API) parseClientRequest(r *wire.ClientRequest) (*machine.AdmitClient, error) {
 	if r.Role == "" {
 		return nil, invalidField("role", "is needed")
 	}
@@ -92,18 +90,18 @@ func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*m
 	if err != nil || caller.Role == node.Operator || caller.Role == node.Peer {
 		return nil, invalidField("name", node.NameRule+"; so must the tenant, which is required for every role but auditor")
 	}
-	until, err := a.parseAdmissionEnd(ctx, r.LifetimeSeconds, r.UntilSuspended)
+	until, err := a.parseAdmissionEnd(r.LifetimeSeconds, r.UntilSuspended)
 	if err != nil {
 		return nil, err
 	}
-	life, err := a.parseKeyLifetime(ctx, r.KeyLifetimeSeconds)
+	life, err := parseKeyLifetime(r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.checkNamesGrant(ctx, caller.Role, r.NamesOf); err != nil {
+	if err := checkNamesGrant(caller.Role, r.NamesOf); err != nil {
 		return nil, err
 	}
-	if err := a.checkNoNameSearch(ctx, caller.Role, r); err != nil {
+	if err := checkNoNameSearch(caller.Role, r); err != nil {
 		return nil, err
 	}
 
@@ -113,12 +111,12 @@ func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*m
 }
 
 // parseAdmissionEnd returns the end of an admission that begins now.
-func (a *API) parseAdmissionEnd(ctx context.Context, seconds int64, untilSuspended bool) (account.Time, error) {
+func (a *API) parseAdmissionEnd(seconds int64, untilSuspended bool) (account.Time, error) {
 	if untilSuspended && seconds != 0 {
 		return 0, invalidField("until_suspended", "must not be given with lifetime_seconds")
 	}
 	if untilSuspended {
-		return machine.NoAdmissionEnd, a.node.NeedLevel(ctx, machine.LevelUntilSuspended)
+		return machine.NoAdmissionEnd, nil
 	}
 
 	life := cmp.Or(time.Duration(seconds)*time.Second, clientLifetime)
@@ -129,7 +127,7 @@ func (a *API) parseAdmissionEnd(ctx context.Context, seconds int64, untilSuspend
 }
 
 // parseKeyLifetime returns the lifetime of a client's keys, or 0 if the request chooses none.
-func (a *API) parseKeyLifetime(ctx context.Context, seconds int64) (account.Time, error) {
+func parseKeyLifetime(seconds int64) (account.Time, error) {
 	if seconds == 0 {
 		return 0, nil
 	}
@@ -138,7 +136,7 @@ func (a *API) parseKeyLifetime(ctx context.Context, seconds int64) (account.Time
 	if err := machine.CheckKeyLife(life); err != nil {
 		return 0, invalidField("key_lifetime_seconds", err.Error())
 	}
-	return life, a.node.NeedLevel(ctx, levelClientKeyLifetime)
+	return life, nil
 }
 
 // hashClientKey validates a client's public key, and returns the hash by which the state knows it.
@@ -229,9 +227,6 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 }
 
 func (a *API) suspendClientOrTenant(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
-	if r.Image != nil {
-		return a.proposeImageBySuspension(ctx, c, r)
-	}
 	if r.Extend != nil && r.Client == "" && r.Tenant == "" {
 		return a.extendClients(ctx, c, r.Extend, r.Reopen)
 	}
@@ -271,15 +266,11 @@ func (a *API) admissionEndsByClient(ctx context.Context) (map[string]account.Tim
 }
 
 func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reopen bool) (*wire.Proposal, error) {
-	if err := a.node.NeedLevel(ctx, levelExtendClients); err != nil {
-		return nil, err
-	}
-
-	until, err := a.parseAdmissionEnd(ctx, r.LifetimeSeconds, r.UntilSuspended)
+	until, err := a.parseAdmissionEnd(r.LifetimeSeconds, r.UntilSuspended)
 	if err != nil {
 		return nil, err
 	}
-	life, err := a.parseKeyLifetime(ctx, r.KeyLifetimeSeconds)
+	life, err := parseKeyLifetime(r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
 	}

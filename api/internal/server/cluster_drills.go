@@ -43,9 +43,6 @@ func (a *API) setRecoveryRecipient(ctx context.Context, c *call, r *wire.Recover
 	if machine.Decode(r.Recipient, &recipient) != nil || recipient.Validate() != nil {
 		return none{}, unsigned
 	}
-	if err := a.node.NeedLevel(ctx, machine.LevelRecoveryKeys); err != nil {
-		return none{}, err
-	}
 
 	_, err := a.node.CommitCluster(ctx, machine.Command{Actor: c.Identity, SetRecoveryRecipient: &recipient})
 	if errors.Is(err, node.ErrSignature) {
@@ -59,9 +56,6 @@ func (a *API) reportBackup(ctx context.Context, c *call, r *wire.BackupReceipt) 
 	if machine.Decode(r.Receipt, &receipt) != nil || receipt.Validate() != nil {
 		return none{}, invalidField("receipt", "must be what `strongroom backup make` sends")
 	}
-	if err := a.node.NeedLevel(ctx, machine.LevelDrills); err != nil {
-		return none{}, err
-	}
 
 	_, err := a.node.CommitCluster(ctx, machine.Command{Actor: c.Identity, StoreBackup: &receipt})
 	return none{}, err
@@ -71,9 +65,6 @@ func (a *API) reportDrill(ctx context.Context, c *call, r *wire.DrillResult) (no
 	var drill machine.Drill
 	if machine.Decode(r.Result, &drill) != nil || drill.Validate() != nil {
 		return none{}, invalidField("result", "must be what the safe has signed")
-	}
-	if err := a.node.NeedLevel(ctx, machine.LevelDrills); err != nil {
-		return none{}, err
 	}
 
 	_, err := a.node.CommitCluster(ctx, machine.Command{Actor: c.Identity, Drill: &drill})

@@ -12,7 +12,7 @@ import (
 
 var imageOperations = []operation{
 	newOperation("POST /v1/images", operator, "approve-image", "Propose an update of the appliance's image", `
-It needs M-of-N approval, and feature level 6. Then the nodes that boot the image install it, and restart in turn. Its
+It needs M-of-N approval. Then the nodes that boot the image install it, and restart in turn. Its
 version must not be older than the running image, or more than an hour ahead of the cluster's time.`,
 		(*API).proposeImage).withStatusCreated(),
 	newOperation("POST /v1/images/cancellations", operator, "cancel-image", "Propose to cancel the approved update", `
@@ -27,7 +27,7 @@ const (
 )
 
 func (a *API) proposeImage(ctx context.Context, c *call, r *wire.Image) (*wire.Proposal, error) {
-	image, err := a.parseImage(ctx, r)
+	image, err := parseImage(r)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (a *API) checkImageVersion(version string) error {
 }
 
 func (a *API) proposeToCancelImage(ctx context.Context, c *call, r *wire.Image) (*wire.Proposal, error) {
-	image, err := a.parseImage(ctx, r)
+	image, err := parseImage(r)
 	if err != nil {
 		return nil, err
 	}
@@ -73,25 +73,13 @@ func (a *API) proposeToCancelImage(ctx context.Context, c *call, r *wire.Image) 
 	return a.proposeToOperators(ctx, c, machine.Command{SetImage: &machine.SetImage{}})
 }
 
-// parseImage checks the description of an image, and that the cluster's feature level knows images.
-func (a *API) parseImage(ctx context.Context, r *wire.Image) (machine.Image, error) {
+// parseImage validates and converts the description of an image.
+func parseImage(r *wire.Image) (machine.Image, error) {
 	image := machine.Image{Version: r.Version, Folder: r.Folder, Kernel: r.KernelSHA256, Root: r.RootSHA256}
 	if err := image.Validate(); err != nil {
 		return image, invalidField("image", err.Error())
 	}
-	return image, a.node.NeedLevel(ctx, machine.LevelImages)
-}
-
-// proposeImageBySuspension serves the deprecated field image of POST /v1/suspensions.
-func (a *API) proposeImageBySuspension(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
-	if r.Client != "" || r.Tenant != "" || r.Extend != nil {
-		return nil, invalidField("image", "must not be given with client, tenant or extend")
-	}
-
-	if r.Reopen {
-		return a.proposeImage(ctx, c, r.Image)
-	}
-	return a.proposeToCancelImage(ctx, c, r.Image)
+	return image, nil
 }
 
 func (a *API) readImageStatus() (wire.ImageStatus, error) {

@@ -10,28 +10,15 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node/nodetest"
 )
 
 // imageCall proposes to approve an image, or to cancel that.
 type imageCall func(*client.Client, context.Context, wire.Image) (*wire.Proposal, error)
 
-func TestImageIsProposedOnlyByOperatorsAndFromItsLevelOn(t *testing.T) {
-	checkImageCalls(t, (*client.Client).ApproveImage, (*client.Client).CancelImage)
-}
-
-func TestImageIsStillProposedAsASuspension(t *testing.T) {
-	suspend := func(reopen bool) imageCall {
-		return func(c *client.Client, ctx context.Context, image wire.Image) (*wire.Proposal, error) {
-			return c.Suspend(ctx, wire.Suspension{Image: &image, Reopen: reopen})
-		}
-	}
-	checkImageCalls(t, suspend(true), suspend(false))
-}
-
-func checkImageCalls(t *testing.T, approve, cancel imageCall) {
-	n, raiseLevel := nodetest.NewHeldAtLevel(t, machine.LevelImages-1, withBodies)
+func TestImageIsProposedOnlyByOperators(t *testing.T) {
+	approve, cancel := (*client.Client).ApproveImage, (*client.Client).CancelImage
+	n := nodetest.New(t, withBodies)
 	builtIn := func(lead time.Duration) wire.Image {
 		version, hash := n.Now().Add(lead).UTC().Format(imageVersionLayout), strings.Repeat("a", 64)
 		return wire.Image{Version: version, Folder: "http://files.example", KernelSHA256: hash, RootSHA256: hash}
@@ -53,8 +40,6 @@ func checkImageCalls(t *testing.T, approve, cancel imageCall) {
 		}
 	}
 
-	problem(t, errorOf(approve(operator, ctx, image)), "feature-level")
-	raiseLevel()
 	frontend, _ := r.tenant(t, wire.Policy{})
 	for _, propose := range []imageCall{approve, cancel} {
 		problem(t, errorOf(propose(frontend, ctx, image)), "forbidden")
@@ -68,6 +53,5 @@ func checkImageCalls(t *testing.T, approve, cancel imageCall) {
 		problem(t, errorOf(approve(operator, ctx, other)), "invalid")
 		problem(t, errorOf(cancel(operator, ctx, other)), "invalid")
 	}
-	problem(t, errorOf(operator.Suspend(ctx, wire.Suspension{Image: &image, Tenant: "acme"})), "invalid")
 	expectAfter(cancel, nil)
 }

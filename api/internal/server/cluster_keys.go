@@ -87,7 +87,7 @@ func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire
 	if err := act.CheckNewSafe(); err != nil {
 		return nil, invalidField("safe_key", "must belong to a module that no node uses: "+err.Error())
 	}
-	if err := a.addKeySetToRotation(ctx, act, r); err != nil {
+	if err := a.addKeySetToRotation(act, r); err != nil {
 		return nil, err
 	}
 	return a.proposeToOperators(ctx, c, machine.Command{RotateKey: act})

@@ -15,12 +15,9 @@ import (
 
 // addKeySetToRotation extends a rotation of the wrapping key to all keys, if the request asks for that, or if it
 // replaces an unfinished rotation of all keys.
-func (a *API) addKeySetToRotation(ctx context.Context, act *machine.RotateKey, r *wire.NewVersion) error {
+func (a *API) addKeySetToRotation(act *machine.RotateKey, r *wire.NewVersion) error {
 	unfinished, err := node.View(a.node, machine.State.NextKeySet)
 	if act.All = r.All || len(r.Stolen) > 0 || unfinished.Version != 0; err != nil || !act.All {
-		return err
-	}
-	if err := a.node.NeedLevel(ctx, machine.LevelKeySets); err != nil {
 		return err
 	}
 

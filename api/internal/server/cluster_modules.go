@@ -35,9 +35,6 @@ func listUnacknowledged(modules []machine.SoftwareModule) (names []string) {
 // findModulesToAcknowledge returns the names of the software modules that no operator has acknowledged yet, for
 // machine.Remark.Acknowledges.
 func (a *API) findModulesToAcknowledge(ctx context.Context) ([]string, error) {
-	if err := a.node.NeedLevel(ctx, machine.LevelModuleLabels); err != nil {
-		return nil, err
-	}
 	if err := a.node.Sync(ctx); err != nil {
 		return nil, err
 	}
@@ -64,7 +61,7 @@ func (a *API) checkAndLabelModule(ctx context.Context, r *wire.JoinRequest) (*ma
 	case !r.WithLabels:
 		return nil, nil
 	}
-	return node.LabelModule(r.ModuleDetails, r.BootProof), a.node.NeedLevel(ctx, machine.LevelModuleLabels)
+	return node.LabelModule(r.ModuleDetails, r.BootProof), nil
 }
 
 func nodeSafeLabel(w *wire.SafeLabel) *machine.LabelSafe {

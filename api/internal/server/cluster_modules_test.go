@@ -12,14 +12,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
-	"strongroom.internal/cluster/node/nodetest"
 )
-
-// newRigBeforeLabels has a cluster that an earlier release has created.
-func newRigBeforeLabels(t *testing.T) (r *rig, raiseLevel func()) {
-	n, raiseLevel := nodetest.NewHeldAtLevel(t, machine.LevelModuleLabels-1, withBodies)
-	return (&rig{Node: n}).over(t), raiseLevel
-}
 
 func newTPMJoinRequest(t *testing.T, id, serial string) wire.JoinRequest {
 	_, key := newClientKey(t)
@@ -30,7 +23,7 @@ func newTPMJoinRequest(t *testing.T, id, serial string) wire.JoinRequest {
 }
 
 func TestSoftwareWarnsUntilItIsAcknowledged(t *testing.T) {
-	r, raiseLevel := newRigBeforeLabels(t)
+	r := newRigWith(t)
 	operator := r.client(t, "operator/olga")
 	expectStatus := func(acknowledged bool) {
 		t.Helper()
@@ -48,8 +41,6 @@ func TestSoftwareWarnsUntilItIsAcknowledged(t *testing.T) {
 		}
 	}
 	remark := wire.LogRemark{Text: "a lab", AcknowledgeSoftware: true}
-	problem(t, errorOf(operator.WriteLogRemark(t.Context(), remark)), "feature-level")
-	raiseLevel()
 	expect(t, wire.Done)(operator.WriteLogRemark(t.Context(), wire.LogRemark{Text: "something else"}))
 	expectStatus(false)
 	expect(t, wire.Done)(operator.WriteLogRemark(t.Context(), remark))
@@ -67,12 +58,9 @@ func TestSoftwareWarnsUntilItIsAcknowledged(t *testing.T) {
 }
 
 func TestAnAdmissionHasLabelsOnlyOnRequest(t *testing.T) {
-	r, raiseLevel := newRigBeforeLabels(t)
+	r := newRigWith(t)
 	operator := r.nameOperator(t)
 	request := newTPMJoinRequest(t, "n2", "7")
-	request.WithLabels = true
-	problem(t, errorOf(operator.AdmitNode(t.Context(), request)), "feature-level")
-	raiseLevel()
 	for _, request.WithLabels = range []bool{false, true} {
 		p, err := operator.AdmitNode(t.Context(), request)
 		if err != nil || strings.Contains(p.Text, "\nmodule kind: software") != request.WithLabels {
@@ -81,8 +69,8 @@ func TestAnAdmissionHasLabelsOnlyOnRequest(t *testing.T) {
 	}
 }
 
-func TestAdmitNodeRefusesACloneAndTheSafeAtAnyLevel(t *testing.T) {
-	r, _ := newRigBeforeLabels(t)
+func TestAdmitNodeRefusesACloneAndTheSafe(t *testing.T) {
+	r := newRigWith(t)
 	operator := r.nameOperator(t)
 	if _, err := operator.AdmitNode(t.Context(), newTPMJoinRequest(t, "n2", "7")); err != nil {
 		t.Fatal(err)

@@ -19,8 +19,8 @@ import (
 
 var proposalOperations = []operation{
 	newOperation("GET /v1/proposals", operator|auditor|officer|helpdesk, "get-proposals", "Read the proposals", `
-Those that are open, and those that closed in the last 30 days. Only the officers of a tenant see those about its accounts. From
-feature level 5 on, its help desk does too.`, (*API).getProposals),
+Those that are open, and those that closed in the last 30 days. Only the officers and the help desk of a tenant see
+those about its accounts.`, (*API).getProposals),
 	newOperation("GET /v1/proposals/{id}", operator|auditor|officer|helpdesk, "get-proposal", "Read a proposal", "", (*API).getProposal),
 	newOperation("POST /v1/proposals/{id}/decisions", operator|officer|helpdesk, "decide-proposal", "Approve or reject a proposal", `
 The signature counts, and not who sends it. A rejection is a vote, not a veto: a proposal fails when too few operators are
@@ -126,18 +126,9 @@ func proposalVisibleTo(s machine.State, c *call, p machine.Proposal) (x visibleP
 	return visibleProposal{p, deciders}, err
 }
 
-// syncForProposals waits until this node has applied everything that is committed. It refuses a help desk while the
-// cluster is below levelHelpDesk.
-func (a *API) syncForProposals(ctx context.Context, c *call) error {
-	if err := a.node.Sync(ctx); err != nil || c.Role != node.Helpdesk {
-		return err
-	}
-	return a.node.NeedLevel(ctx, levelHelpDesk)
-}
-
 // findProposal returns the up-to-date proposal with this id, or ErrNotFound if there is none that the caller may see.
 func (a *API) findProposal(ctx context.Context, c *call, id string) (visibleProposal, error) {
-	if err := a.syncForProposals(ctx, c); err != nil {
+	if err := a.node.Sync(ctx); err != nil {
 		return visibleProposal{}, err
 	}
 	return node.View(a.node, func(s machine.State) (visibleProposal, error) {
@@ -188,7 +179,7 @@ func (a *API) wireProposal(p *machine.Proposal, r *machine.Roster) *wire.Proposa
 }
 
 func (a *API) getProposals(ctx context.Context, c *call, _ *none) (*wire.Proposals, error) {
-	if err := a.syncForProposals(ctx, c); err != nil {
+	if err := a.node.Sync(ctx); err != nil {
 		return nil, err
 	}
 
@@ -308,11 +299,6 @@ func (a *API) putOperators(ctx context.Context, c *call, r *wire.Roster) (*wire.
 	roster, err := Roster(r)
 	if err != nil {
 		return nil, err
-	}
-	if roster.HasNoSpare() {
-		if err := a.node.NeedLevel(ctx, machine.LevelTwoOfTwo); err != nil {
-			return nil, err
-		}
 	}
 	return a.proposeToOperators(ctx, c, machine.Command{SetRoster: machine.NewSetRoster(roster)})
 }

@@ -38,7 +38,7 @@ func (a *API) fillAndSubmitCommand(
 	cmd.Request, cmd.Salt, cmd.Node, cmd.Module, cmd.Strict = x.Request, x.Salt, x.Node, x.Module, true
 	cmd.Claims, cmd.StepUpSignature = x.Claims, x.StepUpSignature
 	cmd.Rules = x.Rules
-	if canSuspend(&cmd) && a.node.AtLevel(account.LevelWarnings) {
+	if canSuspend(&cmd) {
 		cmd.Claims.Requester = account.Requester{Client: shortenIdentity(c.Identity, c.Tenant), Staff: c.onBehalfOf}
 	}
 

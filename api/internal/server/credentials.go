@@ -22,8 +22,8 @@ request omits what is shown only once: remove this credential, and add it again.
 
 A seed that is shown isn't a factor until its first correct code: verify one at once. Until then it is unused, and can be removed
 without a wait. On an account without a factor, it is revoked when another device or authenticator is added, or a phone is confirmed.
-From feature level 7 on, a new QR code revokes the unused ones of any account. Under the policy open_enrolment, they stay.
-From level 9 on, the first factor also revokes the unconfirmed phones, app passwords and passkey options from before it.
+A new QR code revokes the unused ones of any account. Under the policy open_enrolment, they stay.
+The first factor also revokes the unconfirmed phones, app passwords and passkey options from before it.
 
 Backup codes always need a fresh second factor. A new set revokes the old one.
 
@@ -38,9 +38,9 @@ When the outcome is done, it is revoked on every node.
 With the policy enforce_step_ups, removing a factor needs a Step-Up, and the last one that works
 gets the problem last-factor.
 
-From feature level 7 on, the browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains
+The browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains
 valid after it has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection
-is on or it is the last factor. Below that level it always stays.
+is on or it is the last factor.
 
 If nothing else can prove who owns the account, its owner has to agree, or a waiting period applies, as for the deletion of the
 account. A device that is signed_out, or reported lost, is never trusted any longer. But then nothing can be added before
@@ -65,18 +65,14 @@ With signed, a device gets its sealed code again.`, (*API).sendCode),
 func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
 	one := requireExactlyOne("device, authenticator, passkey, phone, app_password, backup_codes, recovery_key and browser", r.Device != nil,
 		r.Authenticator != nil, r.Passkey != nil, r.Phone != nil, r.AppPassword != nil, r.BackupCodes, r.RecoveryKey, !r.Browser.IsZero())
-	if err := cmp.Or(one, validateTexts("name", r.Name), a.node.Usable(), a.attachInvitation(ctx, c, r)); err != nil {
+	if err := cmp.Or(one, validateTexts("name", r.Name), a.node.Usable(), attachInvitation(c, r)); err != nil {
 		return nil, err
 	}
 
-	if c.createAccount = r.CreateAccount; c.createAccount {
-		if r.Authenticator == nil {
-			return nil, invalidField("create_account", "is only allowed with an authenticator")
-		}
-		if err := a.node.NeedLevel(ctx, levelCreateAccountWithCredential); err != nil {
-			return nil, err
-		}
+	if r.CreateAccount && r.Authenticator == nil {
+		return nil, invalidField("create_account", "is only allowed with an authenticator")
 	}
+	c.createAccount = r.CreateAccount
 
 	switch {
 	case r.Device != nil:
@@ -157,7 +153,7 @@ func (a *API) changeCredential(ctx context.Context, c *call, r *wire.CredentialC
 	switch {
 	case r.State != "":
 		cmd.Lose = &account.Lose{Device: c.ID, Erased: r.State == wire.StateErased}
-		keepsSession := !cmd.Lose.Erased && a.node.AtLevel(account.LevelContainment)
+		keepsSession := !cmd.Lose.Erased
 		if state.Passkey(c.ID) != nil || keepsSession || a.isRefusedPass(c, state) {
 			cmd.Lose.SignIn = c.StepUp
 		}

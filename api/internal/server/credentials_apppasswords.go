@@ -94,8 +94,8 @@ func (a *API) verifyAppPassword(ctx context.Context, c *call, r *wire.Verificati
 	text := string(password.Reveal())
 	result, err := a.runTypedAttempt(ctx, c, text, func(state *account.State, cmd *account.Command) (err error) {
 		cmd.VerifyAppPassword = q
-		settled := state.Answered(cmd.Request, cmd.Time) || node.Settled(state, cmd) && !a.node.AtLevel(levelAppPasswordWhileLocked)
-		if settled {
+		// An app password is compared even if the account is locked.
+		if state.Answered(cmd.Request, cmd.Time) {
 			return nil
 		}
 

@@ -115,8 +115,8 @@ func (a *API) addAuthenticatorWithNewSeed(
 }
 
 // computeSeedMACs computes two MACs for an imported seed, in one call to the module. seedMAC detects that the same seed
-// is enrolled twice. It is nil while some nodes may not know the field SeedMAC. codeMAC detects a retried request. It
-// is the MAC of typed, an Attempt.TypedMessage, and is nil if typed is nil.
+// is enrolled twice. codeMAC detects a retried request. It is the MAC of typed, an Attempt.TypedMessage, and is nil if
+// typed is nil.
 func (a *API) computeSeedMACs(ctx context.Context, c *call, uri *otp.URI, typed []byte) (seedMAC, codeMAC []byte, err error) {
 	// Different bytes can be the same key: HMAC pads short keys with zeros, and hashes long ones.
 	key := hmac.New(uri.Params.Hash.Crypto().New, uri.Secret.Reveal()).Sum(nil)
@@ -133,7 +133,7 @@ func (a *API) computeSeedMACs(ctx context.Context, c *call, uri *otp.URI, typed 
 		return nil, nil, err
 	}
 
-	if seedMAC == nil && a.node.AtLevel(levelSeedMAC) {
+	if seedMAC == nil {
 		seedMAC = macs[0]
 	}
 	if typed != nil {

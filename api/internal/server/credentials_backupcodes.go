@@ -14,10 +14,6 @@ import (
 
 // makeBackupCodes makes a set of backup codes, and keeps their MACs under the pepper.
 func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, levelBackupCodes); err != nil {
-		return nil, err
-	}
-
 	rotation, err := a.node.Rotation(ctx)
 	if err != nil {
 		return nil, err
@@ -66,9 +62,6 @@ func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verificatio
 		}
 	}
 
-	if err := a.node.NeedLevel(ctx, levelBackupCodes); err != nil {
-		return nil, err
-	}
 	if err := a.checkSignInPolicy(c, r); err != nil {
 		return nil, err
 	}

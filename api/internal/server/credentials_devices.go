@@ -79,9 +79,7 @@ func (a *API) newDeviceWithoutSeed(name string, d *wire.Device) (*account.Creden
 	k := &account.Credential{
 		ID: id, Kind: account.Device, Params: deviceParams, SeedVersion: 1, PublicKey: d.PublicKey,
 		Name: cmp.Or(name, d.Name), Model: d.Model, Serial: d.Serial, Platform: d.Platform, SystemVersion: d.SystemVersion,
-	}
-	if a.node.AtLevel(account.LevelWebApps) {
-		k.Push, k.Locked = d.Push, d.Locked
+		Push: d.Push, Locked: d.Locked,
 	}
 	return k, err
 }

@@ -41,10 +41,6 @@ func (a *API) parsePasskeyChallengeRequest(ctx context.Context, c *call, r *wire
 		return nil, invalidField("passkey.change", "needs the purpose change")
 	case len(q.Origin) > account.MaxOrigin:
 		return nil, invalidField("passkey.origin", "must have at most 128 bytes")
-	case q.Origin != "":
-		if err := a.node.NeedLevel(ctx, account.LevelSignInOrigins); err != nil {
-			return nil, err
-		}
 	}
 
 	if change := r.Passkey.Change; change != nil {
@@ -53,11 +49,6 @@ func (a *API) parsePasskeyChallengeRequest(ctx context.Context, c *call, r *wire
 			return nil, err
 		}
 		q.Action = change.Action
-	}
-	if q.Action == wire.ActionDismissWarnings {
-		if err := a.node.NeedLevel(ctx, account.LevelDismissals); err != nil {
-			return nil, err
-		}
 	}
 
 	if err := a.node.Sync(ctx); err != nil { // this node may not know of a new policy or invitation yet
@@ -108,10 +99,8 @@ func (a *API) passkeyOptions(c *call, p account.Policy, state *account.State, x 
 		get.UserVerification = "required"
 	}
 	for _, handle := range state.PasskeyHandles(p) {
-		allowed := wire.PasskeyDescriptor{Type: publicKey, ID: encode(handle)}
-		if a.node.AtLevel(account.LevelPasskeyTransports) { // before, only pretended passkeys would have some
-			allowed.Transports = state.PasskeyTransports(handle).Names()
-		}
+		transports := state.PasskeyTransports(handle).Names()
+		allowed := wire.PasskeyDescriptor{Type: publicKey, ID: encode(handle), Transports: transports}
 		get.AllowCredentials = append(get.AllowCredentials, allowed)
 	}
 
@@ -136,14 +125,13 @@ func (a *API) passkeyOptions(c *call, p account.Policy, state *account.State, x 
 	return w
 }
 
-// checkPasskeyCommand returns an error if a part of the browser's response in cmd is too long, or if the cluster is
-// below levelPasskeys.
-func (a *API) checkPasskeyCommand(ctx context.Context, c *call, field string, cmd account.Command) error {
+// checkPasskeyCommand returns an error if a part of the browser's response in cmd is too long.
+func checkPasskeyCommand(c *call, field string, cmd account.Command) error {
 	cmd.Time, cmd.Tenant, cmd.Account = 1, c.Tenant, c.Account
 	if err := cmd.Validate(); err != nil {
 		return invalidField(field, err.Error())
 	}
-	return a.node.NeedLevel(ctx, levelPasskeys)
+	return nil
 }
 
 func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
@@ -158,16 +146,13 @@ func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*
 
 	q := &account.AddPasskey{
 		Name: r.Name, Challenge: r.Passkey.SignIn, ClientData: made.ClientDataJSON, Attestation: made.AttestationObject, SignIn: c.StepUp,
-		Invitation: c.invitation,
-	}
-	if a.node.AtLevel(account.LevelPasskeyTransports) {
-		q.Transports = account.ParseTransports(made.Transports)
+		Invitation: c.invitation, Transports: account.ParseTransports(made.Transports),
 	}
 
 	if q.ID, err = a.node.NewID(); err != nil {
 		return nil, err
 	}
-	if err := a.checkPasskeyCommand(ctx, c, field, account.Command{AddPasskey: q}); err != nil {
+	if err := checkPasskeyCommand(c, field, account.Command{AddPasskey: q}); err != nil {
 		return nil, err
 	}
 
@@ -203,7 +188,7 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 		AuthenticatorData: signed.AuthenticatorData, Signature: signed.Signature,
 	}}
 	_, _, err = a.parseSignInProof(r)
-	if err := cmp.Or(err, a.checkPasskeyCommand(ctx, c, "passkey", cmd), a.checkSignInPolicy(c, r)); err != nil {
+	if err := cmp.Or(err, checkPasskeyCommand(c, "passkey", cmd), a.checkSignInPolicy(c, r)); err != nil {
 		return nil, err
 	}
 
@@ -244,9 +229,6 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 }
 
 func (a *API) setKeysOnly(ctx context.Context, c *call, on bool) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, levelKeysOnly); err != nil {
-		return nil, err
-	}
 	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{SetKeysOnly: &account.SetKeysOnly{On: on, SignIn: c.StepUp}})
 	if err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -22,7 +21,7 @@ func validatePush(field, push string) error {
 // changePush sets or clears a device's push subscription. Apps send theirs at each start, so the same value again makes
 // no entry.
 func (a *API) changePush(ctx context.Context, c *call, push string) (*wire.Answer, error) {
-	if err := cmp.Or(validatePush("push", push), a.node.NeedLevel(ctx, account.LevelWebApps)); err != nil {
+	if err := validatePush("push", push); err != nil {
 		return nil, err
 	}
 
@@ -66,12 +65,8 @@ func (a *API) addWebAppFields(c *call, w *wire.Account, policy account.Policy, s
 	return nil
 }
 
-// readOffers returns the features that the tenant's policy and gateway let a front-end offer, or nil below
-// account.LevelWebApps.
+// readOffers returns the features that the tenant's policy and gateway let a front-end offer.
 func (a *API) readOffers(c *call, policy account.Policy) (*wire.Offers, error) {
-	if !a.node.AtLevel(account.LevelWebApps) {
-		return nil, nil
-	}
 	_, hasGateway, err := a.node.Webhook(c.Tenant, machine.ToGateway)
 	_, showsCodes, _ := policy.Judge(account.WebPlatform, "")
 	hasWebApps := showsCodes && !policy.PasskeyRequired

@@ -30,7 +30,6 @@
 // # Shared by all
 //
 //	api.go           the type API and its configuration
-//	levels.go        the feature level of each rule
 //	compat.go        what only the data of an earlier release needs
 //	http_limits.go   every bound, and the checks of names and ids
 //	http_quota.go    which quota of internal/limit a request uses

@@ -340,7 +340,7 @@ var (
 	}
 	onBehalfOfParameter = &huma.Param{
 		Name: "On-Behalf-Of", In: "header", Schema: &huma.Schema{Type: "string"},
-		Description: "For the help desk: the account of the person who asks, percent-encoded. From feature level 5 on, the log has its pseudonym, as your claim.",
+		Description: "For the help desk: the account of the person who asks, percent-encoded. The log has its pseudonym, as your claim.",
 	}
 	rulesParameter = &huma.Param{
 		Name: "Access-Rules", In: "header", Schema: &huma.Schema{Type: "string"},
@@ -348,19 +348,18 @@ var (
 	}
 	serviceParameter = &huma.Param{
 		Name: "Service", In: "header", Schema: &huma.Schema{Type: "string"},
-		Description: "What the person signs in to, such as vpn: up to 64 letters, digits, dots, hyphens and underscores. " +
-			"From feature level 5 on, the log and the help desk see it. " +
-			"From level 7 on, it can be any text of up to 128 bytes, percent-encoded.",
+		Description: "What the person signs in to, such as vpn: any text of up to 128 bytes, percent-encoded. " +
+			"The log and the help desk see it.",
 	}
 	addressParameter = &huma.Param{
 		Name: "Person-Address", In: "header", Schema: &huma.Schema{Type: "string"},
-		Description: "The person's IP address. From feature level 7 on, the log gets its country " +
-			"if the policy has log_countries. From level 8 on, the account's history shows its place.",
+		Description: "The person's IP address. The log gets its country " +
+			"if the policy has log_countries. The account's history shows its place.",
 	}
 	browserParameter = &huma.Param{
 		Name: "Person-Browser", In: "header", Schema: &huma.Schema{Type: "string"},
 		Description: "The name of the user's browser, for a verification without a sign-in: up to 128 bytes, " +
-			"percent-encoded. From feature level 8 on, the account's history shows it.",
+			"percent-encoded. The account's history shows it.",
 	}
 	sourceParameter = &huma.Param{
 		Name: wire.SourceHeader, In: "header", Schema: &huma.Schema{Type: "string"},
@@ -369,8 +368,8 @@ var (
 	}
 	passwordParameter = &huma.Param{
 		Name: "Password-Verified", In: "header", Schema: &huma.Schema{Type: "string"},
-		Description: "Send true if you have verified the user's password before this attempt. From feature level 8 on, " +
-			"five different wrong codes in 24 hours then cause a warning, and the notice sign_in.wrong_codes.",
+		Description: "Send true if you have verified the user's password before this attempt. " +
+			"Five different wrong codes in 24 hours then cause a warning, and the notice sign_in.wrong_codes.",
 	}
 	stepUpParameter = &huma.Param{
 		Name: "Step-Up", In: "header", Schema: &huma.Schema{Type: "string", MaxLength: &one128},

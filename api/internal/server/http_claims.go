@@ -14,12 +14,11 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// readClaims reads the headers Service and On-Behalf-Of, which are only recorded in the key-usage log. Below the
-// feature level that introduced them, it ignores them, as nodes of earlier releases do. It also ignores a service name
-// that isn't a valid id, because a bad name must not keep anybody from signing in.
+// readClaims reads the headers Service and On-Behalf-Of, which are only recorded in the key-usage log. It ignores a
+// service name that isn't a valid id, because a bad name must not keep anybody from signing in.
 func (a *API) readClaims(ctx context.Context, c *call) error {
 	service, person := c.r.Header.Get("Service"), c.r.Header.Get("On-Behalf-Of")
-	if service == "" && person == "" || c.r.Method == http.MethodGet || !a.node.AtLevel(levelHelpDesk) {
+	if service == "" && person == "" || c.r.Method == http.MethodGet {
 		return nil
 	}
 
@@ -63,7 +62,7 @@ func (a *API) readOccasion(ctx context.Context, c *call, address string) {
 	a.setOccasion(c, occasion, cmp.Or(address, c.r.Header.Get("Person-Address")))
 
 	isVerified, browser := c.r.Header.Get("Password-Verified") == "true", c.readTextHeader("Person-Browser")
-	if (isVerified || browser != "") && a.node.AtLevel(account.LevelWarnings) {
+	if isVerified || browser != "" {
 		c.Claims.IsPasswordVerified, c.Claims.Origin.Browser = isVerified, browser
 	}
 }
@@ -77,10 +76,10 @@ func (c *call) readTextHeader(name string) string {
 	return text
 }
 
-// setOccasion sets the claims that describe a sign-in, as far as the feature level allows. The account's history gets
-// the place of the IP address. The log gets only its country, and only if the tenant logs countries.
+// setOccasion sets the claims that describe a sign-in. The account's history gets the place of the IP address. The log
+// gets only its country, and only if the tenant logs countries.
 func (a *API) setOccasion(c *call, occasion account.Occasion, address string) {
-	if occasion == (account.Occasion{}) && address == "" || !a.node.AtLevel(account.LevelSignInFacts) {
+	if occasion == (account.Occasion{}) && address == "" {
 		return
 	}
 
@@ -94,7 +93,5 @@ func (a *API) setOccasion(c *call, occasion account.Occasion, address string) {
 	if policy, err := a.node.Policy(c.Tenant); err == nil && policy.LogCountries {
 		c.Claims.Occasion.Country = place.Country()
 	}
-	if a.node.AtLevel(account.LevelWarnings) {
-		c.Claims.Origin.Place = place.Label
-	}
+	c.Claims.Origin.Place = place.Label
 }

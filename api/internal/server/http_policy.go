@@ -22,8 +22,7 @@ func (a *API) explainPolicy(c *call, request any, err error) error {
 	if policy, unread := a.node.Policy(c.Tenant); detail == "" && unread == nil {
 		detail = strings.Join(findRefusingSettings(policy, name, request), "; or ")
 	}
-	return detailedError{err, cmp.Or(detail, "operators can read the tenant's policy with `strongroom tenant get`, and the feature level with "+
-		"`strongroom cluster status`")}
+	return detailedError{err, cmp.Or(detail, "operators can read the tenant's policy with `strongroom tenant get`")}
 }
 
 // clusterRuleDetails explains, by operation, the refusals that no tenant's policy causes.

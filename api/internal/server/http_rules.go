@@ -55,9 +55,7 @@ func (a *API) readRuleChoice(ctx context.Context, c *call, request any) error {
 	if len(choice.Names) > len(policy.Rules) {
 		return invalidField("Access-Rules", "must name each rule at most once")
 	}
-	if a.node.AtLevel(account.LevelAccessRules) {
-		c.Rules = choice
-	}
+	c.Rules = choice
 	return nil
 }
 
@@ -74,7 +72,7 @@ func opensApplication(request any) bool {
 	case *wire.Refusal:
 		return false
 	case *wire.Verification:
-		return r.SignIn == "" && (r.Ticket == nil || r.Ticket.LongLived) // which is how older portals keep a session
+		return r.SignIn == "" && (r.Ticket == nil || r.Ticket.LongLived) // a long-lived ticket keeps a session
 	}
 	return true
 }

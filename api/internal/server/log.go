@@ -50,21 +50,21 @@ policy.`,
 		"Read a tile or a bundle of entries", `
 The path is that of C2SP tlog-tiles. A tile never changes: you can cache it.`, (*API).serveTile),
 	newOperation("PUT /v1/log/retention", operator, "put-log-retention", "Set how long the log is kept", `
-Automatic deletion follows the new number of days. 0 turns it off, and below feature level 8 any number does.`,
+Automatic deletion follows the new number of days. 0 turns it off.`,
 		(*API).putLogRetention),
 	newOperation("PUT /v1/log/deletion", operator, "start-log-deletion", "Delete old entries automatically", `
-Nodes delete an entry when it is older than keep_days, and two keepers have signed for copies of it within 24 hours. Needs
-feature level 7.`, (*API).startLogDeletion),
+Nodes delete an entry when it is older than keep_days, and two keepers have signed for copies of it within 24 hours.`,
+		(*API).startLogDeletion),
 	newOperation("DELETE /v1/log/deletion", operator, "stop-log-deletion", "Stop deleting old entries", `
-One operator's approval is enough. Needs feature level 7. From level 8 on, it also cancels open proposals to prune.`,
+One operator's approval is enough. It also cancels open proposals to prune.`,
 		(*API).stopLogDeletion),
 	newOperation("POST /v1/log/copies", operator|auditor, "record-log-copy", "Record a keeper's signature for its copy", `
-Each node checks the signature, and that the root is of this log. Needs feature level 7.`, (*API).recordLogCopy),
+Each node checks the signature, and that the root is of this log.`, (*API).recordLogCopy),
 	newOperation("POST /v1/log/copy-reports", operator|auditor, "report-log-copy", "Report on a keeper's whole copy", `
-The cluster warns if the copy is damaged or shared, or lacks entries that any keeper has held. Needs feature level 8.`,
+The cluster warns if the copy is damaged or shared, or lacks entries that any keeper has held.`,
 		(*API).reportLogCopy),
 	newOperation("PUT /v1/log/copy-retention", operator, "put-log-copy-retention", "Set how far back copies must reach", `
-This accepts a loss, or allows old exports to be deleted. It deletes nothing. Needs feature level 8.`,
+This accepts a loss, or allows old exports to be deleted. It deletes nothing.`,
 		(*API).putLogCopyRetention),
 	newOperation("PUT /v1/log/witnesses", operator, "put-log-witnesses", "Replace the list of witnesses", `
 A witness that doesn't answer blocks nothing.`, (*API).putLogWitnesses),

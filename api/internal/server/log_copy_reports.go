@@ -60,9 +60,6 @@ func parseCopyReport(r *wire.LogCopyReport) (*machine.CopyReport, error) {
 
 // checkCopyReport gives the reason for which the nodes would reject a report.
 func (a *API) checkCopyReport(ctx context.Context, report *machine.CopyReport) error {
-	if err := a.node.NeedLevel(ctx, machine.LevelCopyReports); err != nil {
-		return err
-	}
 	if err := a.node.Sync(ctx); err != nil {
 		return err
 	}
@@ -98,9 +95,6 @@ func (a *API) putLogCopyRetention(ctx context.Context, c *call, r *wire.LogCopyR
 	act := &machine.KeepCopiesFrom{Day: account.Time(day.UnixMilli())}
 	if err != nil || act.Day < 0 || act.IsTooLate(a.node.EntryTime()) {
 		return nil, invalidField("keep_from", "must be a day such as 2026-04-01, and no later than tomorrow")
-	}
-	if err := a.node.NeedLevel(ctx, machine.LevelCopyReports); err != nil {
-		return nil, err
 	}
 
 	if r.Keeper != "" {

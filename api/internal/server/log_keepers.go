@@ -27,25 +27,16 @@ func (a *API) startLogDeletion(ctx context.Context, c *call, r *wire.NewLogDelet
 		return nil, invalidField("keepers", err.Error())
 	}
 
-	if err := a.node.NeedLevel(ctx, machine.LevelKeepers); err != nil {
-		return nil, err
-	}
 	return a.proposeToOperators(ctx, c, machine.Command{StartDeleting: act})
 }
 
 func (a *API) stopLogDeletion(ctx context.Context, c *call, _ *none) (*wire.Proposal, error) {
-	if err := a.node.NeedLevel(ctx, machine.LevelKeepers); err != nil {
-		return nil, err
-	}
 	return a.proposeToOperators(ctx, c, machine.Command{StopDeleting: &machine.StopDeleting{}})
 }
 
 func (a *API) recordLogCopy(ctx context.Context, c *call, r *wire.LogCopy) (none, error) {
 	statement, err := parseLogCopy(r)
 	if err != nil {
-		return none{}, err
-	}
-	if err := a.node.NeedLevel(ctx, machine.LevelKeepers); err != nil {
 		return none{}, err
 	}
 	if err := a.node.Sync(ctx); err != nil { // the keeper may have its checkpoint from another node

@@ -106,14 +106,11 @@ func (a *API) checkMaySearchByName(ctx context.Context, c *call) error {
 }
 
 // checkNoNameSearch validates the option no_name_search of a request to admit a client.
-func (a *API) checkNoNameSearch(ctx context.Context, role node.Role, r *wire.ClientRequest) error {
-	switch {
-	case !r.NoNameSearch:
-		return nil
-	case role != node.Auditor || len(r.NamesOf) > 0:
+func checkNoNameSearch(role node.Role, r *wire.ClientRequest) error {
+	if r.NoNameSearch && (role != node.Auditor || len(r.NamesOf) > 0) {
 		return invalidField("no_name_search", "is only for auditors without names_of")
 	}
-	return a.node.NeedLevel(ctx, machine.LevelWithheldNames)
+	return nil
 }
 
 // proposeToWithholdNames proposes to withhold account names from an auditor. The proposal identifies the auditor by its
@@ -122,16 +119,13 @@ func (a *API) proposeToWithholdNames(ctx context.Context, c *call, r *wire.NameW
 	if named, err := CallerFromIdentity(a.trustDomain, r.Client); err != nil || named.Role != node.Auditor {
 		return nil, invalidField("client", "must be the SPIFFE ID of an auditor")
 	}
-	if err := a.node.NeedLevel(ctx, machine.LevelWithheldNames); err != nil {
-		return nil, err
-	}
 
 	act := &machine.SuspendClient{Identity: r.Client, WithholdNames: true}
 	return a.proposeToOperators(ctx, c, machine.Command{SuspendClient: act})
 }
 
 // checkNamesGrant validates names_of: the tenants whose account names a new auditor may read.
-func (a *API) checkNamesGrant(ctx context.Context, role node.Role, tenants []string) error {
+func checkNamesGrant(role node.Role, tenants []string) error {
 	if len(tenants) == 0 {
 		return nil
 	}
@@ -143,7 +137,7 @@ func (a *API) checkNamesGrant(ctx context.Context, role node.Role, tenants []str
 			return invalidField(fmt.Sprintf("names_of[%d]", i), "must be the name of a tenant, and be given once")
 		}
 	}
-	return a.node.NeedLevel(ctx, machine.LevelAuditDetails)
+	return nil
 }
 
 func encodeNamesPage(head audit.NamesPage, names []audit.Name) ([]byte, error) {

@@ -20,9 +20,6 @@ func (a *API) recordLogExport(ctx context.Context, c *call, r *wire.LogQuery) (*
 	if *r != (wire.LogQuery{Export: r.Export, From: r.From, To: r.To, Cursor: r.Cursor}) {
 		return nil, invalidField("export", "can only be combined with from, to and cursor")
 	}
-	if err := a.node.NeedLevel(ctx, machine.LevelAuditDetails); err != nil {
-		return nil, err
-	}
 	if r.Export == wire.ExportNames {
 		return a.handOutNames(ctx, c, r.Cursor)
 	}

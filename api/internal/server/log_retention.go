@@ -78,9 +78,6 @@ func (a *API) recordLogArchive(ctx context.Context, c *call, r *wire.LogArchive)
 		if c.Role == node.Operator { // a person, whom nobody expects to come back on time
 			return none{}, nil
 		}
-		if err := a.node.NeedLevel(ctx, levelArchiveRuns); err != nil {
-			return none{}, err
-		}
 		archive.Run = &machine.ArchiveRun{Client: c.Identity, Hours: uint16(*r.WarnAfterHours)}
 		if known, err := a.hasRecentArchiveRun(ctx, archive.Run); err != nil || known {
 			return none{}, err
@@ -153,13 +150,12 @@ func (a *API) pruneLog(ctx context.Context, c *call, r *wire.LogPruning) (propos
 			return detailedError{node.ErrPolicy, reason.Error()}
 		}
 
-		if a.node.AtLevel(machine.LevelKeepers) {
-			proved, err := a.node.ProvePrune(r.Tree, r.Position, t)
-			if err != nil {
-				return err
-			}
-			act.Proof = proved.Proof
+		proved, err := a.node.ProvePrune(r.Tree, r.Position, t)
+		if err != nil {
+			return err
 		}
+		act.Proof = proved.Proof
+
 		proposal, err = a.proposeToOperators(ctx, c, machine.Command{Prune: act})
 		return err
 	})

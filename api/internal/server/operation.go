@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
 )
 
@@ -77,12 +76,6 @@ func newRawOperation[Q any](
 		}
 		if err := a.readClaims(r.Context(), c); err != nil {
 			return err
-		}
-
-		if c.StepUpSignature != "" {
-			if err := a.node.NeedLevel(r.Context(), account.LevelSessions); err != nil {
-				return err
-			}
 		}
 
 		if err := a.readRuleChoice(r.Context(), c, &request); err != nil {

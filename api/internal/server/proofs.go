@@ -19,7 +19,7 @@ func (a *API) addProofToAnswer(ctx context.Context, c *call, signIn string, answ
 	if x == nil || x.HasOutlivedFactor {
 		return &wire.Answer{Outcome: wire.Ended, Entry: answer.Entry}, nil
 	}
-	answer.Proof = a.proofOfSignIn(state, x)
+	answer.Proof = proofOfSignIn(state, x)
 	return answer, nil
 }
 
@@ -38,12 +38,12 @@ func (a *API) markIfRenamed(ctx context.Context, c *call, answer *wire.Answer) (
 
 // proofOfSignIn describes the second factor that finished a sign-in. It returns nil if the sign-in isn't verified, or
 // if it has authorised the removal of that same factor.
-func (a *API) proofOfSignIn(state *account.State, x *account.SignIn) *wire.Proof {
+func proofOfSignIn(state *account.State, x *account.SignIn) *wire.Proof {
 	if x.End != account.Verified || x.HasOutlivedFactor {
 		return nil
 	}
-	proof := a.wireProof(state, x.Prover(), x.Purpose)
-	if account.CodeMethod(x.By) == wire.MethodPhone && a.node.AtLevel(account.LevelProofGenerations) {
+	proof := wireProof(state, x.Prover(), x.Purpose)
+	if account.CodeMethod(x.By) == wire.MethodPhone {
 		proof.Channel = wire.ChannelText
 		if slices.Contains(x.Called, x.Prover()) {
 			proof.Channel = wire.ChannelVoice
@@ -52,15 +52,9 @@ func (a *API) proofOfSignIn(state *account.State, x *account.SignIn) *wire.Proof
 	return proof
 }
 
-func (a *API) wireProof(state *account.State, credential string, purpose account.Purpose) *wire.Proof {
-	return &wire.Proof{Credential: credential, Generation: a.proofGeneration(state, credential), Purpose: hyphensToUnderscores(purpose.String())}
-}
-
-// proofGeneration returns an opaque value that changes whenever a credential's earlier sign-ins are invalidated. It
-// returns "" below account.LevelProofGenerations, where nothing is counted and older nodes would answer without it.
-func (a *API) proofGeneration(state *account.State, credential string) string {
-	if !a.node.AtLevel(account.LevelProofGenerations) {
-		return ""
+func wireProof(state *account.State, credential string, purpose account.Purpose) *wire.Proof {
+	return &wire.Proof{
+		Credential: credential, Generation: state.ProofGeneration(credential),
+		Purpose: hyphensToUnderscores(purpose.String()),
 	}
-	return state.ProofGeneration(credential)
 }

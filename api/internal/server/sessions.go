@@ -1,11 +1,9 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
-	"errors"
 	"strings"
 
 	"strongroom.internal/api/wire"
@@ -17,18 +15,18 @@ import (
 var sessionOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/tokens", verifier, "issue-token", "Redeem a session's grant for one ID token", `
 For an OpenID provider, such as the portal. Sign the token only if the outcome is done, and take its method from the session in the
-answer. Every node checks the grant's signature, the session, the verifier and the policy. It needs feature level 6.
+answer. Every node checks the grant's signature, the session, the verifier and the policy.
 
 A grant works once. A second use has the outcome spent, and from then on confirm has the outcome ended.`, (*API).issueToken),
 	newOperation("DELETE /v1/accounts/{account}/sessions/{id}", verifier|enroller|helpdesk|operator,
 		"end-session", "Revoke one or all sessions", `
 It needs no proof, and takes effect on every node with the next request. The id all also cancels open sign-ins and revokes all earlier proofs.
-From feature level 7 on, it revokes all trusted browsers too. Applications without back-channel logout keep their own
-sessions. It needs feature level 6.`, (*API).endSession),
+It revokes all trusted browsers too. Applications without back-channel logout keep their own sessions.`,
+		(*API).endSession),
 }
 
 // parseNewSession validates and converts a sign-in's request for a session. It returns nil if there is none.
-func (a *API) parseNewSession(ctx context.Context, r *wire.NewSession, begin *account.Begin) (*account.NewSession, error) {
+func parseNewSession(r *wire.NewSession, begin *account.Begin) (*account.NewSession, error) {
 	switch {
 	case r == nil:
 		return nil, nil
@@ -41,7 +39,7 @@ func (a *API) parseNewSession(ctx context.Context, r *wire.NewSession, begin *ac
 	for _, use := range r.Uses {
 		q.Uses = append(q.Uses, account.SessionUse{Kind: use.Kind, Minutes: uint16(use.Minutes), Continues: use.Continues})
 	}
-	return q, cmp.Or(validateTexts("session.password_mark", r.PasswordMark), a.node.NeedLevel(ctx, account.LevelSessions))
+	return q, validateTexts("session.password_mark", r.PasswordMark)
 }
 
 // parseStepUp parses the header Step-Up: the id of a sign-in and, optionally, a colon and the signature of its
@@ -65,9 +63,6 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 	if err := validateTexts("grant.id", g.ID, "grant.client", g.Client, "service", r.Service); err != nil {
 		return nil, err
 	}
-	if err := a.node.NeedLevel(ctx, account.LevelSessions); err != nil {
-		return nil, err
-	}
 
 	grant := account.TokenGrant{
 		KeyID: g.KeyID, ID: g.ID, Client: g.Client, Nonce: g.Nonce, Challenge: g.Challenge,
@@ -80,19 +75,15 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 		return a.addSessionOfGrant(ctx, c, &grant, &wire.Answer{Outcome: wire.Done})
 	}
 
-	statement, err := a.parseTokenStatement(c, r.Statement)
+	statement, err := parseTokenStatement(c, r.Statement)
 	if err != nil {
 		return nil, err
 	}
 
-	q := &account.IssueToken{Grant: grant, Verifier: r.Verifier.Reveal(), Service: r.Service, Statement: statement}
-	if r.BackChannelLogout {
-		err := a.node.NeedLevel(ctx, account.LevelLogouts)
-		if q.HasLogout = err == nil; err != nil && !errors.Is(err, node.ErrLevel) {
-			return nil, err
-		}
+	q := &account.IssueToken{
+		Grant: grant, Verifier: r.Verifier.Reveal(), Service: r.Service, Statement: statement,
+		HasLogout: r.BackChannelLogout,
 	}
-
 	result, err := a.commitCoalescingNotFound(ctx, c, account.Command{IssueToken: q})
 	if err != nil {
 		return nil, err
@@ -110,9 +101,9 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 }
 
 // parseTokenStatement converts a front-end's description of the ID token that it is about to sign, which goes into the
-// log. It returns nil if the request has none, or if the cluster's feature level is too low to log it.
-func (a *API) parseTokenStatement(c *call, r *wire.TokenStatement) (*account.TokenStatement, error) {
-	if r == nil || !a.node.AtLevel(account.LevelTokenStatements) {
+// log. It returns nil if the request has none.
+func parseTokenStatement(c *call, r *wire.TokenStatement) (*account.TokenStatement, error) {
+	if r == nil {
 		return nil, nil
 	}
 
@@ -158,9 +149,6 @@ func (a *API) addSessionOfGrant(ctx context.Context, c *call, g *account.TokenGr
 }
 
 func (a *API) endSession(ctx context.Context, c *call, _ *none) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, account.LevelSessions); err != nil {
-		return nil, err
-	}
 	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{EndSession: &account.EndSession{Session: c.ID}})
 	return answer, err
 }
@@ -170,11 +158,8 @@ func (a *API) readSessions(c *call) (account.Sessions, error) {
 }
 
 // listSessions returns an account's valid sessions, except those that can obtain only one ID token
-// (account.SessionPrompt). The list is nil only below the feature level account.LevelSessions.
+// (account.SessionPrompt).
 func (a *API) listSessions(c *call, policy account.Policy, state *account.State) ([]wire.Session, error) {
-	if !a.node.AtLevel(account.LevelSessions) {
-		return nil, nil
-	}
 	stored, err := a.readSessions(c)
 	list, now := []wire.Session{}, a.node.Time()
 	for i := range stored.List {

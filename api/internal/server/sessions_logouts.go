@@ -13,8 +13,8 @@ import (
 var logoutOperations = []operation{
 	newOperation("GET /v1/logouts", enroller, "list-logouts", "List the back-channel logouts that are due", `
 For an OpenID provider, such as the portal. An ID token that was issued with backchannel_logout gets a logout when its
-session is ended, but not when that expires. New logouts come first. A logout waits for 72 hours. It needs feature
-level 8.`, (*API).listLogouts),
+session is ended, but not when that expires. New logouts come first. A logout waits for 72 hours.`,
+		(*API).listLogouts),
 
 	newOperation("POST /v1/logouts/tokens", enroller, "issue-logout-token", "Take a logout, and log its token", `
 Sign the token only if the outcome is done. Other providers then get the outcome ended for five seconds. After that, the
@@ -27,9 +27,9 @@ due again if its ID token is less than six minutes old, because it may have over
 	newOperation("PUT /v1/accounts/{account}/sessions/{id}/successor", enroller, "replace-session",
 		"End a session, and keep its applications signed in", `
 For a user who has signed in again in the same browser. The applications get their logouts when the successor is ended,
-or at once if it isn't a valid session of the account. It needs feature level 8.
+or at once if it isn't a valid session of the account.
 
-From feature level 9 on, the session's redeemed grants can still be confirmed. That ends with the successor, with their
+The session's redeemed grants can still be confirmed. That ends with the successor, with their
 own credential, or when the replaced session would have expired.`, (*API).replaceSession),
 }
 
@@ -38,9 +38,6 @@ const listedLogoutsPerClient = 64
 func (a *API) listLogouts(ctx context.Context, c *call, _ *none) (*wire.Logouts, error) {
 	if err := a.node.Sync(ctx); err != nil {
 		return nil, err
-	}
-	if !a.node.AtLevel(account.LevelLogouts) {
-		return nil, node.ErrLevel
 	}
 
 	queues, err := node.View(a.node, func(s machine.State) ([]machine.LogoutQueue, error) {
@@ -100,10 +97,6 @@ func (a *API) commitLogoutStep(
 }
 
 func (a *API) replaceSession(ctx context.Context, c *call, r *wire.SessionSuccessor) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, account.LevelLogouts); err != nil {
-		return nil, err
-	}
-
 	end := &account.EndSession{Session: c.ID, Successor: r.Session}
 	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{EndSession: end})
 	return answer, err

@@ -31,10 +31,8 @@ device, and use it once.
 With passkey, the response contains the options for the browser. Compute their challenge yourself before you pass them on.
 
 An account has at most eight open sign-ins, and two for a password reset. One more cancels the oldest of the purpose that has the most.
-Below feature level 5 the response can be the problem limit instead. Then cancel one, or wait until one expires, and
-ask again with a new Idempotency-Key.
 
-From feature level 5 on, devices are notified of at most five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can
+Devices are notified of at most five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can
 be password resets. Cancelling a sign-in doesn't answer it. The account lists further sign-ins, and a device can allow them.`,
 		(*API).beginSignIn).withStatusCreated(),
 	newOperation("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
@@ -52,7 +50,7 @@ If three sign-ins are denied within an hour, devices are not notified of others 
 mistake doesn't count.`, (*API).decideSignIn),
 	newOperation("POST /v1/accounts/{account}/refusals", verifier, "report-refusal", "Log a sign-in that you denied", `
 Call it when you deny a user access without asking for a second factor, so that auditors see it. It doesn't count towards the lockout, and
-notifies no device. Don't report what the cluster has rejected: that is logged already. It needs feature level 7.`,
+notifies no device. Don't report what the cluster has rejected: that is logged already.`,
 		(*API).reportRefusal),
 }
 
@@ -79,9 +77,7 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 	if err := validateTexts("service", r.Service); err != nil {
 		return nil, err
 	}
-	if a.node.AtLevel(account.LevelServiceNames) {
-		begin.Service = r.Service
-	}
+	begin.Service = r.Service
 
 	if r.Address != "" {
 		address, err := netip.ParseAddr(r.Address)
@@ -99,7 +95,7 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 	if begin.Passkey, err = a.parsePasskeyChallengeRequest(ctx, c, r, begin.Purpose); err != nil {
 		return nil, err
 	}
-	if begin.Session, err = a.parseNewSession(ctx, r.Session, &begin); err != nil {
+	if begin.Session, err = parseNewSession(r.Session, &begin); err != nil {
 		return nil, err
 	}
 
@@ -141,7 +137,7 @@ func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, p
 
 	proof := *c
 	a.setOccasion(&proof, account.Occasion{Application: r.Service, Purpose: purpose}, r.Address)
-	if r.Device != nil && a.node.AtLevel(account.LevelWarnings) {
+	if r.Device != nil {
 		proof.Claims.Origin.Browser = r.Device.Name
 	}
 	proof.extendIdempotencyKey("trust")
@@ -164,7 +160,7 @@ func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, p
 		State: wire.SignInTrusted, Purpose: hyphensToUnderscores(purpose.String()), Protection: state.Enrolment.Mode.String(), Device: r.Device,
 		Phones: []wire.PhoneChoice{}, BegunAt: a.node.Now().UTC().Truncate(time.Millisecond), Assurance: answer.Assurance,
 		Method: answer.Method, Credential: answer.Credential, Issued: answer.Issued, Entry: answer.Entry,
-		Proof: a.wireProof(state, answer.Credential, purpose), Renamed: answer.Renamed,
+		Proof: wireProof(state, answer.Credential, purpose), Renamed: answer.Renamed,
 	}, nil
 }
 
@@ -172,7 +168,7 @@ func (a *API) reportRefusal(ctx context.Context, c *call, r *wire.Refusal) (*wir
 	if _, err := netip.ParseAddr(r.Address); err != nil && r.Address != "" {
 		return nil, invalidField("address", "must be an IP address")
 	}
-	if err := cmp.Or(validateTexts("service", r.Service), a.node.NeedLevel(ctx, account.LevelSignInFacts)); err != nil {
+	if err := validateTexts("service", r.Service); err != nil {
 		return nil, err
 	}
 
@@ -266,7 +262,7 @@ func (a *API) findWireSignIn(c *call, state *account.State, id string, entry int
 	if x.Challenge != nil && x.Open(now) && policy.PasskeyRPID != "" {
 		w.Passkey = a.passkeyOptions(c, policy, state, x)
 	}
-	w.Proof = a.proofOfSignIn(state, x)
+	w.Proof = proofOfSignIn(state, x)
 	return w, nil
 }
 
@@ -290,7 +286,7 @@ func wireSignIn(p account.Policy, state *account.State, x *account.SignIn, now a
 }
 
 // serviceName returns the name of the service that a sign-in is for. Connectors for legacy software know nothing of the
-// person's device, so they may send the service's name as the device's name. That works at every feature level.
+// person's device, so they may send the service's name as the device's name.
 func serviceName(service string, purpose account.Purpose, device account.NewDevice) string {
 	if service == "" && purpose == account.ForLegacy {
 		return device.Name

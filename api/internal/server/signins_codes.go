@@ -40,9 +40,7 @@ func (a *API) sendCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire
 }
 
 func (a *API) commitSendCode(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	if a.node.AtLevel(account.LevelCodeLanguages) {
-		cmd.Language = c.language
-	}
+	cmd.Language = c.language
 	answer, result, err := a.commitAndAnswer(ctx, c, cmd)
 	if result.Outcome == account.Exists {
 		return nil, node.ErrExists // the phone is confirmed: it needs no code

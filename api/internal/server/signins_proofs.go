@@ -128,10 +128,7 @@ func (a *API) checkSignInPolicy(c *call, r *wire.Verification) error {
 	}
 
 	x, browser := state.SignIn(r.SignIn), r.Trust != nil && !r.Trust.Browser.IsZero()
-	lacksPasskey := policy.PasskeyRequired && r.Passkey == "" && x != nil && x.Purpose != account.ForChange
 	switch {
-	case lacksPasskey && !a.node.AtLevel(account.LevelSignInFacts): // from then on, Apply refuses it and logs that
-		return errPasskeyRequired
 	case browser && policy.NoBrowserTrust:
 		return node.ErrPolicy
 	case browser && x != nil && x.Purpose != account.ForBrowser:

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -95,31 +94,15 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 		return nil, invalidField("enrol_until", "must be at most 90 days ahead")
 	}
 
-	err = a.node.NeedLevel(ctx, findPolicyLevel(r))
-	if err == nil {
-		err = a.checkOfficerEntries(ctx, tenant, policy)
-	}
-	if err == nil && policy.FoldNames {
-		err = a.node.CheckFolding(ctx, tenant)
-	}
-
-	if err != nil {
+	if err := a.checkOfficerEntries(ctx, tenant, policy); err != nil {
 		return nil, err
 	}
-	return policy, nil
-}
-
-// findPolicyLevel returns the feature level that a policy's settings need.
-func findPolicyLevel(policy *wire.Policy) (level uint32) {
-	for field, value := range reflect.ValueOf(*policy).Fields() {
-		isCollection := value.Kind() == reflect.Slice || value.Kind() == reflect.Map
-		if value.IsZero() || (isCollection && value.Len() == 0) {
-			continue
+	if policy.FoldNames {
+		if err := a.node.CheckFolding(ctx, tenant); err != nil {
+			return nil, err
 		}
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		level = max(level, settingLevels[name])
 	}
-	return level
+	return policy, nil
 }
 
 const secretPrefix = "whsec_" // of Standard Webhooks

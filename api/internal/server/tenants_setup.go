@@ -26,10 +26,6 @@ func (a *API) setUpTenant(ctx context.Context, c *call, r *wire.ClientRequest) (
 		return nil, invalidField("setup.gateway.secret", "is needed, because the answer shows only the secret for the front-end")
 	}
 
-	if err := a.node.NeedLevel(ctx, levelSetUpTenant); err != nil {
-		return nil, err
-	}
-
 	act := &machine.SetUpTenant{Tenant: r.Tenant}
 	for i, client := range setup.Clients {
 		single := *r
@@ -39,7 +35,7 @@ func (a *API) setUpTenant(ctx context.Context, c *call, r *wire.ClientRequest) (
 		if client.Role == "auditor" {
 			single.Tenant, list = "", &act.Auditors
 		}
-		next, err := a.parseClientRequest(ctx, &single)
+		next, err := a.parseClientRequest(&single)
 		if err != nil {
 			return nil, err
 		}
@@ -71,9 +67,6 @@ func (a *API) setUpTenant(ctx context.Context, c *call, r *wire.ClientRequest) (
 		}
 	}
 
-	if err := a.node.NeedLevel(ctx, act.NeededLevel()); err != nil {
-		return nil, err
-	}
 	if fits, err := node.View(a.node, act.Fits); err != nil || !fits {
 		return nil, cmp.Or(err, invalidField("setup", "makes the text of the proposal longer than 16 KiB: change less at once"))
 	}

@@ -49,34 +49,27 @@ func (m *keyRecorder) takeKeys() []uint32 {
 	return keys
 }
 
-// keyChangeRig is a node below feature level 5, whose key for fingerprints a test changes.
+// keyChangeRig is a node whose key for fingerprints a test changes.
 type keyChangeRig struct {
 	*rig
-	engine     *behind
-	module     *keyRecorder
-	raiseLevel func()
+	engine *behind
+	module *keyRecorder
 }
 
 func newKeyChangeRig(t *testing.T) *keyChangeRig {
 	t.Helper()
 	r := &keyChangeRig{}
-	var n *nodetest.Node
-	n, r.raiseLevel = nodetest.NewHeldAtLevel(t, 4, withBodies, func(c *node.Config) {
+	r.rig = newRigWith(t, func(c *node.Config) {
 		r.engine, r.module = &behind{Engine: c.Engine, seen: map[string][]byte{}}, &keyRecorder{Module: c.Pool}
 		c.Engine, c.Pool = r.engine, r.module
 	})
-	r.rig = (&rig{Node: n}).over(t)
 	return r
 }
 
-// changeKey makes a key the present one: 1 by the feature level, and later ones by a rotation of the wrapping key. Versions in
-// between are approved and never become active.
+// changeKey makes a key the present one, by a rotation of the wrapping key. A new node has key 1. Versions in between
+// are approved and never become active.
 func (r *keyChangeRig) changeKey(t *testing.T, key uint32) {
 	t.Helper()
-	if key == 1 {
-		r.raiseLevel()
-		return
-	}
 	nodes, err := node.View(r.Node.Node, machine.State.KeyHolders)
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +105,7 @@ func (o *owner) verifyWithKey(t *testing.T, idempotencyKey string, code wire.Sec
 
 func TestRetryIsNotChargedAgainAfterTheFingerprintKeyChanges(t *testing.T) {
 	r := newKeyChangeRig(t)
-	for _, key := range []uint32{1, 2, 4} {
+	for _, key := range []uint32{2, 4} {
 		earlier, later := r.owner(t, wire.Policy{}), r.owner(t, wire.Policy{})
 		rightCodes := map[*owner]wire.Secret{earlier: earlier.code(0), later: later.code(0)}
 		sendBoth := func(o *owner) {
@@ -140,8 +133,8 @@ func TestRetryIsNotChargedAgainAfterTheFingerprintKeyChanges(t *testing.T) {
 
 func TestOnlyPlainCodesHaveFingerprintsOutsideTheHardware(t *testing.T) {
 	r := newKeyChangeRig(t)
-	for _, key := range []uint32{0, 1, 2} {
-		if key > 0 {
+	for _, key := range []uint32{1, 2} {
+		if key > 1 {
 			r.changeKey(t, key)
 		}
 		o := r.owner(t, wire.Policy{AllowAppPasswords: true})
@@ -176,7 +169,6 @@ func TestOnlyPlainCodesHaveFingerprintsOutsideTheHardware(t *testing.T) {
 // A gateway may send one code to several nodes at once. Each takes it for right, and all but the first find it spent.
 func TestCodeThatAnotherNodeHasJustSpentCountsOnce(t *testing.T) {
 	r := newKeyChangeRig(t)
-	r.changeKey(t, 1)
 	for _, inSignIn := range []bool{false, true} {
 		o := r.owner(t, wire.Policy{TellSpent: true})
 		proofs := slices.Repeat([]wire.Verification{{Code: o.code(0)}}, 3)

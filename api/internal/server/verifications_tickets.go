@@ -19,15 +19,6 @@ func (a *API) spendTicket(ctx context.Context, c *call, r *wire.Ticket) (*wire.A
 		return nil, invalidField("ticket.keep", "needs ticket.holder")
 	}
 
-	if err := a.node.NeedLevel(ctx, levelTickets); err != nil {
-		return nil, err
-	}
-	if r.LongLived {
-		if err := a.node.NeedLevel(ctx, account.LevelLongTickets); err != nil {
-			return nil, err
-		}
-	}
-
 	ticket := account.Ticket{ID: ticketDigest(r.ID), Issued: issued, Holder: ticketDigest(r.Holder), LongLived: r.LongLived}
 	spend := account.Spend{Ticket: ticket, Keep: r.Keep}
 	result, err := a.commitCoalescingNotFound(ctx, c, account.Command{Spend: &spend})

@@ -11,13 +11,10 @@ import (
 )
 
 func (a *API) waiveSignIn(ctx context.Context, c *call, r *wire.WaiverRequest) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, account.LevelAccessRules); err != nil {
-		return nil, err
-	}
 	if c.Rules == nil {
 		return nil, invalidField("waiver", "needs the header Access-Rules, with the version of the rules")
 	}
-	session, err := a.parseNewSession(ctx, r.Session, &account.Begin{
+	session, err := parseNewSession(r.Session, &account.Begin{
 		Purpose: account.ForBrowser,
 		Device:  account.NewDevice{Name: c.Claims.Origin.Browser}, Place: account.Place{Label: c.Claims.Origin.Place},
 	})

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,11 +18,10 @@ func TestSettingsAreCurrent(t *testing.T) {
 	check(t, err)
 	var fields map[string]string
 	check(t, json.Unmarshal(raw, &fields))
-	aboutLevels := regexp.MustCompile(` [A-Z][^.]*feature level[^.]*\.`)
 	want := "# Generated from api/internal/server/fields.json by go generate. DO NOT EDIT.\n"
 	for _, field := range slices.Sorted(maps.Keys(fields)) {
 		if setting, isOfPolicy := strings.CutPrefix(field, "Policy."); isOfPolicy {
-			want += setting + "\t" + aboutLevels.ReplaceAllString(fields[field], "") + "\n"
+			want += setting + "\t" + fields[field] + "\n"
 		}
 	}
 	if *update {

@@ -29,24 +29,6 @@ func listTenants(q request) (*wire.Tenants, error) {
 	return known, err
 }
 
-// approveImage proposes an update. A node of release 1.8 takes that only as a suspension.
-func approveImage(q request, image wire.Image) (*wire.Proposal, error) {
-	proposal, err := q.ApproveImage(q.ctx, image)
-	if isUnknownRoute(err) {
-		return q.Suspend(q.ctx, wire.Suspension{Image: &image, Reopen: true})
-	}
-	return proposal, err
-}
-
-// cancelImage proposes to cancel an update. A node of release 1.8 takes that only as a suspension.
-func cancelImage(q request, image wire.Image) (*wire.Proposal, error) {
-	proposal, err := q.CancelImage(q.ctx, image)
-	if isUnknownRoute(err) {
-		return q.Suspend(q.ctx, wire.Suspension{Image: &image})
-	}
-	return proposal, err
-}
-
 func isUnknownRoute(err error) bool {
 	p, isProblem := errors.AsType[*client.Problem](err)
 	return isProblem && p.Named("no-route")

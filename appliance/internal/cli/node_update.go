@@ -32,7 +32,7 @@ have approved it, each node fetches them, compares their hashes, and restarts wh
 			}
 			image.Folder = q.args[0]
 			o.expectedLines = image.Lines()
-			return approveImage(q, wire.Image{
+			return q.ApproveImage(q.ctx, wire.Image{
 				Version: image.Version, Folder: image.Folder, KernelSHA256: image.Kernel, RootSHA256: image.Root,
 			})
 		}),
@@ -67,7 +67,7 @@ func newNodeCancelUpdateCommand(o *connection) *cobra.Command {
 				o.Say("no image is approved")
 				return alreadyPrinted{}, nil
 			}
-			return cancelImage(q, *cluster.Image.Approved)
+			return q.CancelImage(q.ctx, *cluster.Image.Approved)
 		}),
 	}
 }
