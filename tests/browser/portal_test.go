@@ -138,7 +138,11 @@ func (e *employee) reset() (invitation, veto string) {
 }
 
 func TestPortalByKeyboard(t *testing.T) {
-	walkPortal(t, func(b tab, page string) { b.shoot(page, dark, narrow, light) })
+	walkPortal(t, func(b tab, page string) {
+		b.readable(page)
+		b.checkLabels(page)
+		b.shoot(page, dark, narrow, light)
+	})
 }
 
 // walkPortal follows an employee from the invitation to a reset, and calls visit on each page. Two portals answer in turn.

@@ -50,6 +50,29 @@ func (b tab) readable(page string) {
 	}
 }
 
+// labelFaults lists what a screen reader would miss on a page: labels, names, landmarks and the language.
+const labelFaults = `(() => {
+  const all = (selector) => [...document.querySelectorAll(selector)];
+  const shown = (selector) => all(selector).filter((e) => e.checkVisibility());
+  return [
+    ...shown("input, select").filter((e) => !e.labels.length).map((e) => "no label: " + e.outerHTML),
+    ...shown("button, a").filter((e) => !(e.textContent + e.title).trim()).map((e) => "no name: " + e.outerHTML),
+    ...all("[id]").filter((e) => all("#" + CSS.escape(e.id)).length > 1).map((e) => "a repeated id: " + e.id),
+    ...["main", "h1"].filter((name) => shown(name).length !== 1).map((name) => "not exactly one " + name),
+    ...(document.documentElement.lang ? [] : ["no language"]),
+  ];
+})()`
+
+// checkLabels judges the page that is shown as a screen reader meets it.
+func (b tab) checkLabels(page string) {
+	b.t.Helper()
+	var faults []string
+	b.eval(labelFaults, &faults)
+	for _, fault := range faults {
+		b.t.Errorf("%s has %s", page, fault)
+	}
+}
+
 // TestReadable: every page has enough contrast, light and dark, and fits on a phone.
 func TestReadable(t *testing.T) {
 	r := power(t)
