@@ -27,7 +27,6 @@ var fileOpeners = map[string]struct {
 	"api/client/lock_unix.go":                               {1, notText},
 	"api/client/renewal.go":                                 {1, ownFile},
 	"api/client/textfile.go":                                {1, isReader},
-	"api/demo/homes.go":                                     {1, ownFile},
 	"api/place/place.go":                                    {1, notText},
 	"api/siem/forwarder.go":                                 {1, ownFile},
 	"api/siem/sink.go":                                      {1, ownFile},

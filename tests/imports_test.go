@@ -84,8 +84,6 @@ var rules = []rule{
 	{"api", aboveAPI, nil, "only the programs see everything"},
 	{"api/client", ours, []string{"api/client", "api/internal/patience", "api/wire", "cluster/audit", "cluster/durable", "hsm/otp/text"}, "a front-end links nothing of the server"},
 	{"api/device", ours, []string{"api/device", "hsm/duplicate", "hsm/message"}, "a phone links nothing of the server"},
-	{"api/demo", ours, []string{"api/demo", "api/demo/app", "api/client", "api/internal/patience", "api/device", "api/web", "api/wire", "cluster/audit", "cluster/durable", "hsm/duplicate", "hsm/message", "hsm/otp/text"}, "a customer has the public API and nothing else"},
-	{"api/demo/app", ours, []string{"api/demo/app", "api/device", "api/wire", "hsm/duplicate", "hsm/message"}, "a phone reaches its account through a front-end only"},
 	{"api/internal/attempt", append([]string{"api"}, aboveAPI...), nil, "an attempt knows the node and the account, and no request or answer"},
 	{"api/internal/health", append([]string{"api"}, aboveAPI...), []string{"api/wire"}, "troubles follow from a node's state, whoever asks for them"},
 	{"api/internal/limit", ours, nil, "a quota doesn't know what it counts"},
@@ -105,7 +103,7 @@ var rules = []rule{
 		[]string{"api/wire", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"},
 		"what people type is text and secrets",
 	},
-	{"api/web", ours, []string{"api/client", "api/internal/patience", "api/wire", "cluster/audit", "cluster/durable", "hsm/otp/text"}, "the demo imports it"},
+	{"api/web", ours, []string{"api/client", "api/internal/patience", "api/wire", "cluster/audit", "cluster/durable", "hsm/otp/text"}, "pages link nothing of the server"},
 	{"api/wire", ours, nil, "a front-end links nothing of the server"},
 
 	{"tests/codeblock", ours, nil, "the tests of several folders import it"},

@@ -1,5 +1,5 @@
-// Package web has what the demo and the portal share: a style sheet, parts of templates, a strict content security policy,
-// protection against CSRF, and plain words for the API's refusals.
+// Package web has what the portal and the help desk share: a style sheet, parts of templates, a strict content security
+// policy, protection against CSRF, and plain words for the API's refusals.
 //
 // Users aren't meant to import this package.
 package web
@@ -54,7 +54,7 @@ func staticHandler(media, cache string, body []byte) http.HandlerFunc {
 	}
 }
 
-// Parts is a new set with the templates "lock", "code-field" and "hidden". The last goes into each form, and needs .CSRF.
+// Parts is a new set with the templates "lock" and "hidden". The latter goes into each form, and needs .CSRF.
 // The function "drawing" shows the API's QR code, and "seed" shows the seed of an otpauth URI. The template "passkey" needs
 // .Nonce, and goes into a form with the attribute data-passkey="{{json OPTIONS}}". That form then sends the field "passkey".
 // The template "show-password" needs .Nonce too, and goes below a form with password fields.

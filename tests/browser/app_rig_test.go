@@ -30,7 +30,7 @@ import (
 // appPortal is a portal on localhost, where passkeys and service workers need no TLS. Its directory has ann and bob.
 type appPortal struct {
 	*rig.Tenant
-	demo     *demo
+	lab      *lab
 	portal   rig.Portal
 	url      string
 	relay    *httptest.Server
@@ -40,9 +40,9 @@ type appPortal struct {
 }
 
 // startAppPortal runs a portal of a new tenant on a rack. tables are more of its configuration.
-func (r *demo) startAppPortal(t *testing.T, rack *rig.Rack, tables string) *appPortal {
+func (r *lab) startAppPortal(t *testing.T, rack *rig.Rack, tables string) *appPortal {
 	t.Helper()
-	p := &appPortal{demo: r, onScreen: shootApp, ldap: rig.StartDirectory(t, "ann", "bob").Table()}
+	p := &appPortal{lab: r, onScreen: shootApp, ldap: rig.StartDirectory(t, "ann", "bob").Table()}
 	p.relay = httptest.NewServer(http.HandlerFunc(p.relayRequest))
 	p.url = strings.Replace(p.relay.URL, "127.0.0.1", "localhost", 1)
 	t.Cleanup(p.relay.Close)
@@ -98,7 +98,7 @@ const (
 // newPhone opens a browser that is as large as a small phone.
 func (p *appPortal) newPhone(t *testing.T, userAgent string) appBrowser {
 	t.Helper()
-	b := appBrowser{p.demo.window(t), p}
+	b := appBrowser{p.lab.window(t), p}
 	b.watch()
 	b.do("becoming a phone", emulation.SetUserAgentOverride(userAgent), chromedp.EmulateViewport(phoneWidth, phoneHeight))
 	return b
@@ -107,7 +107,7 @@ func (p *appPortal) newPhone(t *testing.T, userAgent string) appBrowser {
 // newComputer opens a browser in Zürich.
 func (p *appPortal) newComputer(t *testing.T) appBrowser {
 	t.Helper()
-	b := appBrowser{p.demo.window(t), p}
+	b := appBrowser{p.lab.window(t), p}
 	b.watch()
 	b.do("going to Zürich", network.Enable(), network.SetExtraHTTPHeaders(network.Headers{"X-Forwarded-For": "203.0.113.7"}))
 	return b

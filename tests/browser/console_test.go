@@ -30,7 +30,7 @@ import (
 )
 
 // console runs `strongroom console` as an operator, and opens its link. The folder has the file policy.
-func (r *demo) console(t *testing.T) (b tab, dir string) {
+func (r *lab) console(t *testing.T) (b tab, dir string) {
 	t.Helper()
 	log, err := r.Operator.GetLog(t.Context())
 	rig.Check(t, err)

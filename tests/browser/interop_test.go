@@ -119,8 +119,4 @@ func TestInteropLemonLDAP(t *testing.T) {
 	}
 }
 
-func TestInteropAxeOnPasskeys(t *testing.T) {
-	axe := installAxe(t)
-	walkPasskeys(t, axe, "ES256")
-	walkDemoPasskeys(t, func(b tab, page string) { axe(b, "demo-"+page) })
-}
+func TestInteropAxeOnPasskeys(t *testing.T) { walkPasskeys(t, installAxe(t), "ES256") }

@@ -29,7 +29,7 @@ func renderManual(t *testing.T) (folder string, open func(t *testing.T, page str
 	if output, err := render.CombinedOutput(); err != nil {
 		t.Fatalf("rendering the pages: %v: %s", err, output)
 	}
-	var r demo
+	var r lab
 	t.Cleanup(func() { rig.Check(t, r.close()) })
 	rig.Check(t, r.startBrowser(need.Chromium(t)))
 

@@ -399,30 +399,3 @@ func (p *keyPortal) wrongReceipt(h keyHolder, settings string) {
 	p.portal.Await("not proven")
 	t.Log("refused: a receipt that the log's keys have not signed")
 }
-
-func TestPasskeysInTheDemo(t *testing.T) {
-	walkDemoPasskeys(t, func(b tab, page string) { b.shoot(page, dark, narrow, light) })
-}
-
-func walkDemoPasskeys(t *testing.T, visit func(b tab, page string)) {
-	stage, password := power(t).visitor(t)
-	phone, mac := stage.at("phone"), stage.another("mac")
-	mac.plugIn(true)
-	begin(phone, mac, password)
-	enter(mac, allow(phone))
-	mac.send("#to-account")
-	mac.send("#add-passkey")
-	mac.fill("#name", "My laptop")
-	visit(mac, "create")
-	mac.send("#create")
-	mac.see("#passkeys", "My laptop")
-	mac.see("#notices", "A passkey was added")
-	visit(mac, "account")
-	mac.open("browser")
-	mac.fill("#password", password)
-	mac.send("#continue")
-	visit(mac, "sign-in")
-	mac.send("#use-passkey")
-	mac.see(".said", "Your passkey has signed you in")
-	t.Log("the demo at", mac.r.site.URL, "adds a passkey, and signs in with it")
-}

@@ -2,11 +2,7 @@
 
 package browser
 
-import (
-	"testing"
-
-	"github.com/chromedp/cdproto/emulation"
-)
+import "github.com/chromedp/cdproto/emulation"
 
 // contrasts lists the texts of a page whose contrast is below WCAG 2.2's AA: 4.5, or 3 for large text. Backgrounds are
 // plain colours here.
@@ -71,69 +67,4 @@ func (b tab) checkLabels(page string) {
 	for _, fault := range faults {
 		b.t.Errorf("%s has %s", page, fault)
 	}
-}
-
-// TestReadable: every page has enough contrast, light and dark, and fits on a phone.
-func TestReadable(t *testing.T) {
-	r := power(t)
-	stage, password := r.visitor(t)
-	phone, mac := stage.at("phone"), stage.another("mac")
-	mac.fill("#password", password+"x")
-	mac.send("#continue")
-	mac.see(".said.bad", "don't go together")
-	mac.readable("a wrong password")
-	begin(phone, mac, password)
-	mac.readable("the field for the code")
-	phone.readable("a sign-in on the phone")
-	enter(mac, allow(phone))
-	for _, path := range []string{
-		"", "mac", "phone", "phone/settings", "phone/protection", "messages",
-		"messages/undo?token=x", "account", "legacy", "browser", "mac/forgot", "phone/password",
-	} {
-		mac.open(path)
-		mac.readable("/" + path)
-	}
-}
-
-// TestWithoutJavaScript: pages load again by themselves, and forms do the rest.
-func TestWithoutJavaScript(t *testing.T) {
-	r := power(t)
-	stage, password := r.visitor(t)
-	phone, mac := stage.at("phone"), stage.another("mac")
-	for _, b := range []tab{phone, mac} {
-		b.do("turning scripts off", emulation.SetScriptExecutionDisabled(true))
-	}
-	mac.open("mac")
-	phone.open("phone")
-	mac.fill("#password", password)
-	mac.send("#continue")
-	mac.see("h1", "Two-factor")
-	phone.see("#requests", "near Zürich") // the page is loaded again by itself
-	enter(mac, allow(phone))
-	mac.see("#trust", "This Mac is trusted")
-	mac.send("#to-account")
-	mac.see("#devices", "MacBook Air")
-	mac.click("#new-app-password summary")
-	mac.fill("#app-name", "Mail")
-	mac.send("#make-app-password")
-	mac.see("h1", "Your app password")
-	mac.send("#done")
-	mac.see("#app_passwords", "Mail")
-	mac.send("[data-held] > form button") // last, because it ends the proof of the phone
-	mac.see(".said", "was removed")
-	mac.open("browser")
-	mac.fill("#password", password)
-	mac.send("#continue")
-	mac.see("h1", "Two-factor")
-	mac.send("#cancel")
-	mac.open("mac/forgot")
-	mac.click("#no-device summary")
-	mac.send("#recover")
-	mac.see("#recovery-state", "It can be completed from")
-	mac.click("#help-password summary")
-	mac.fill("#password", password)
-	mac.send("#give-password")
-	mac.see("#recovery-state", "Given: the password")
-	mac.send("#withdraw")
-	mac.see("h1", "The recovery is over")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 // stepTimeout bounds what a person waits for: an election is in it.
@@ -26,30 +27,13 @@ const stepTimeout = time.Minute
 // tab is a window of a visitor's browser.
 type tab struct {
 	t   *testing.T
-	r   *demo
+	r   *lab
 	jar cdp.BrowserContextID
 	ctx context.Context
 }
 
-// visitor opens a browser without cookies, at the start, and has a person made. It returns its first tab and the
-// password.
-func (r *demo) visitor(t *testing.T) (first tab, password string) {
-	t.Helper()
-	return r.visitorWith(t, "#start")
-}
-
-// visitorWith is a visitor whose person is made by that button.
-func (r *demo) visitorWith(t *testing.T, start string) (first tab, password string) {
-	t.Helper()
-	first = r.window(t)
-	first.watch()
-	first.open("")
-	first.click(start)
-	return first, first.text("#password")
-}
-
 // window opens an empty window with cookies of its own.
-func (r *demo) window(t *testing.T) tab {
+func (r *lab) window(t *testing.T) tab {
 	t.Helper()
 	var jar cdp.BrowserContextID
 	err := chromedp.Run(r.browser, chromedp.ActionFunc(func(ctx context.Context) (err error) {
@@ -67,23 +51,6 @@ func (r *demo) window(t *testing.T) tab {
 	b := tab{t, r, jar, nil}
 	b.ctx = b.newWindow()
 	return b
-}
-
-// at leads the window elsewhere: who doesn't look at the start needs no window for it.
-func (b tab) at(path string) tab {
-	b.t.Helper()
-	b.open(path)
-	return b
-}
-
-// another opens a window of the same visitor. It is no tab of the first: one that is in front hides the others.
-func (b tab) another(path string) tab {
-	b.t.Helper()
-	next := b
-	next.ctx = b.newWindow()
-	next.watch()
-	next.open(path)
-	return next
 }
 
 func (b tab) newWindow() context.Context {
@@ -139,11 +106,6 @@ func (b tab) do(what string, actions ...chromedp.Action) {
 	}
 }
 
-func (b tab) open(path string) {
-	b.t.Helper()
-	b.do("opening /"+path, chromedp.Navigate(b.r.site.URL+path))
-}
-
 // click waits until the element is there, clicks it and, if it leads somewhere, is there.
 func (b tab) click(selector string) {
 	b.t.Helper()
@@ -158,7 +120,7 @@ func (b tab) send(selector string) {
 	b.until("the page after "+selector, `document.readyState === "complete" && !window.former`)
 }
 
-// fill puts a text in the place of what a field has, at once, as pasting does: TestKeyboardOnly types.
+// fill puts a text in the place of what a field has, at once, as pasting does.
 func (b tab) fill(selector, text string) {
 	b.t.Helper()
 	b.do("typing into "+selector, chromedp.Focus(selector, chromedp.ByQuery, chromedp.NodeVisible),
@@ -212,6 +174,24 @@ func (b tab) eval(script string, into any) {
 func (b tab) key(keys string) {
 	b.t.Helper()
 	b.do("pressing keys", chromedp.KeyEvent(keys))
+}
+
+// focus walks by Tab until the focus is on an element, which has to be seen to have it.
+func (b tab) focus(selector string) {
+	b.t.Helper()
+	for range 30 {
+		var there, seen bool
+		b.eval(`document.activeElement?.matches(`+"`"+selector+"`"+`) ?? false`, &there)
+		if there {
+			b.eval(`document.activeElement.matches(":focus-visible")`, &seen)
+			if !seen {
+				b.t.Errorf("%s has the focus and does not show it", selector)
+			}
+			return
+		}
+		b.key(kb.Tab)
+	}
+	b.t.Fatalf("%s can't be reached by Tab", selector)
 }
 
 // look is how a page is looked at.

@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/firmware-sim/internal/company"
 )
 
 // The demo's names.
@@ -24,6 +27,14 @@ const (
 	seedFile    = "seed"
 	curlFile    = "curl"
 )
+
+// demoPolicy lets a developer try the API's features, with short waits between SMS.
+var demoPolicy = wire.Policy{
+	AllowReveal: true, OpenEnrolment: true, // for ensureAuthenticator
+	TellSpent: true, TellPhones: true, AllowAppPasswords: true,
+	CodeDomain: "example.com", SendCooldownSeconds: 5, SendsPerSignIn: 20, SendsPerPhone: 20, SendsPerAccount: 40,
+	AllowRecovery: true, RecoveryHours: map[string]int{"phone_code": 5 * 24, "email": 2 * 24, "password": 24},
+}
 
 // demo is an account with an authenticator whose seed we know, because the demo tenant's policy allows QR codes. The
 // seed is on disk for the lines that are printed. The product never does that.
@@ -55,9 +66,11 @@ func (d *demo) setUp(ctx context.Context) (err error) {
 		return err
 	}
 	defer operator.Close()
-	policy := wire.Policy{AllowReveal: true, TellSpent: true, OpenEnrolment: true} // see ensureAuthenticator
-	if err := d.rack.Approved(ctx)(operator.PutPolicy(ctx, demoTenant, policy)); err != nil {
-		return fmt.Errorf("opening the QR door: %w", err)
+	if err := d.retireSite(ctx, operator); err != nil {
+		return fmt.Errorf("retiring the sign-in site of an earlier release: %w", err)
+	}
+	if err := d.rack.Approved(ctx)(operator.PutPolicy(ctx, demoTenant, demoPolicy)); err != nil {
+		return fmt.Errorf("setting the tenant's policy: %w", err)
 	}
 	frontend, err := d.rack.Client(d.frontend)
 	if err != nil {
@@ -71,6 +84,54 @@ func (d *demo) setUp(ctx context.Context) (err error) {
 		return fmt.Errorf("adding the authenticator: %w", err)
 	}
 	return d.writeConfigs()
+}
+
+// retireSite deletes the webhook of the sign-in site that folders up to release 1.11.0 have, and suspends its client.
+// Otherwise, notices would queue for ever, and the status would report them and the client's expired key.
+func (d *demo) retireSite(ctx context.Context, operator *client.Client) error {
+	all, err := operator.GetClients(ctx)
+	if err != nil {
+		return err
+	}
+	site := slices.IndexFunc(all.Clients, func(c wire.Client) bool {
+		isSite := strings.HasSuffix(c.Identity, "/tenant/"+demoTenant+"/frontend/site")
+		return isSite && !c.Suspended && !c.Replaced
+	})
+	if site < 0 {
+		return nil
+	}
+
+	tenant, err := operator.GetTenant(ctx, demoTenant)
+	if err != nil {
+		return err
+	}
+	if tenant.Frontend != nil {
+		if err := d.rack.Approved(ctx)(operator.DeleteWebhook(ctx, demoTenant, "frontend")); err != nil {
+			return err
+		}
+	}
+
+	// The suspension comes last, so that an interrupted start does all of this again.
+	return d.rack.Approved(ctx)(operator.Suspend(ctx, wire.Suspension{Client: all.Clients[site].Identity}))
+}
+
+// startGateway prints the tenant's text messages and calls.
+func (d *demo) startGateway(ctx context.Context, out io.Writer) (stop func(), err error) {
+	operator, err := d.rack.Client(d.rack.Operator())
+	if err != nil {
+		return nil, err
+	}
+	defer operator.Close()
+
+	webhook, stop, err := company.StartGateway(out)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.rack.Approved(ctx)(operator.PutWebhook(ctx, demoTenant, "gateway", webhook)); err != nil {
+		stop()
+		return nil, err
+	}
+	return stop, nil
 }
 
 // ensureAuthenticator finds the authenticator of an earlier run, or adds one. It replaces one that was never used, because such

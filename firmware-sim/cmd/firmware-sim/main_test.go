@@ -6,8 +6,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,16 +37,13 @@ func TestDemoLinesWorkWhenPasted(t *testing.T) {
 	programs := filepath.Join(dir, "bin")
 	link(ctx, t, programs)
 
-	lines := powerUp(ctx, t, dir, func(lines []string, address string, acme printedCompany) {
+	lines := powerUp(ctx, t, dir, func(lines []string, acme printedCompany) {
 		acme.setUpApp(t)
 		acme.signInAsAnn(t)
 		acme.makeOfficers(t)
 		acme.signInToWiki(t)
 		expectDrillAndNames(t, dir)
 		expectAgentsTextInOutput(t, dir, acme.output)
-		if page := get(ctx, t, address); !strings.Contains(page, "Make a person with a trusted phone") {
-			t.Errorf("the site at %s shows:\n%s", address, page)
-		}
 		out := bash(ctx, t, dir, lines)
 		outcomes := regexp.MustCompile(`"outcome":"(\w+)"`).FindAllStringSubmatch(out, -1)
 		var got []string
@@ -74,12 +69,11 @@ func TestDemoLinesWorkWhenPasted(t *testing.T) {
 			t.Errorf("a second up: %v: %s", err, out)
 		}
 	})
-	again := powerUp(ctx, t, dir, func(lines []string, address string, acme printedCompany) {
+	again := powerUp(ctx, t, dir, func(lines []string, acme printedCompany) {
 		if acme.app != acme.portal+"key/" {
 			t.Errorf("ann has her app, and its address is %s", acme.app)
 		}
 		acme.signInAsAnn(t)
-		get(ctx, t, address)
 		// The code was spent in another life, if its 90 s aren't over.
 		if out := bash(ctx, t, dir, lines[:4]); !strings.Contains(out, `"outcome"`) {
 			t.Errorf("the second time:\n%s", out)
@@ -133,10 +127,10 @@ func link(ctx context.Context, t *testing.T, programs string) {
 	}
 }
 
-// powerUp runs `firmware-sim up --demo` in dir until it is ready, calls meanwhile with the lines to paste, the
-// demo site's address and the company, and ends it as Ctrl-C does.
+// powerUp runs `firmware-sim up --demo` in dir until it is ready, calls meanwhile with the lines to paste
+// and the company, and ends it as Ctrl-C does.
 func powerUp(
-	ctx context.Context, t *testing.T, dir string, meanwhile func(lines []string, address string, acme printedCompany),
+	ctx context.Context, t *testing.T, dir string, meanwhile func(lines []string, acme printedCompany),
 ) (lines []string) {
 	t.Helper()
 	up := exec.CommandContext(ctx, filepath.Join("bin", "firmware-sim"), "up", "--demo",
@@ -169,7 +163,7 @@ func powerUp(
 			t.Errorf("%v: %s", err, readMessages())
 		}
 	}()
-	printed, address, acme := "", "", printedCompany{output: bufio.NewScanner(out)}
+	printed, acme := "", printedCompany{output: bufio.NewScanner(out)}
 	for in := acme.output; in.Scan() && !strings.HasPrefix(in.Text(), "Strongroom is ready."); {
 		acme.readLine(in.Text())
 		printed += in.Text() + "\n"
@@ -186,34 +180,13 @@ func powerUp(
 		if command, ok := strings.CutPrefix(line, "  "); ok {
 			lines = append(lines, command)
 		}
-		if _, at, ok := strings.Cut(line, "side by side: "); ok {
-			address = at
-		}
 	}
 	if len(lines) < 8 {
 		t.Errorf("not ready, %d lines: %s", len(lines), readMessages())
 		return lines
 	}
-	meanwhile(lines, address, acme)
+	meanwhile(lines, acme)
 	return lines
-}
-
-func get(ctx context.Context, t *testing.T, address string) string {
-	t.Helper()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
-		t.Errorf("%s is answered %d, %v", address, answer.StatusCode, err)
-	}
-	return string(page)
 }
 
 func bash(ctx context.Context, t *testing.T, dir string, lines []string) string {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/api/wire"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
@@ -51,12 +52,14 @@ func TestDemoStartsOnTheFolderOfEachRelease(t *testing.T) {
 		ctx, dir := rig.Deadline(t, 4*time.Minute), t.TempDir()
 		rig.Check(t, os.Symlink(programs, filepath.Join(dir, "bin")))
 		makeRack(ctx, filepath.Join(dir, "run"))
-		powerUp(ctx, t, dir, func(lines []string, _ string, acme printedCompany) {
+		powerUp(ctx, t, dir, func(lines []string, acme printedCompany) {
 			out := bash(ctx, t, dir, lines[:6])
 			if !strings.Contains(out, `"outcome":"accepted"`) || strings.Count(out, `"outcome":"spent"`) != 2 {
 				t.Errorf("alice's code isn't accepted once, and then spent:\n%s", out)
 			}
 			acme.setUpApp(t)
+			expectAgentsTextInOutput(t, dir, acme.output)
+			expectNoAbandonedSite(t, dir)
 		})
 	}
 	for _, archive := range archives {
@@ -72,6 +75,34 @@ func TestDemoStartsOnTheFolderOfEachRelease(t *testing.T) {
 			makeRackAtLevel3(ctx, t, rack, filepath.Join(programs, "strongroom"))
 		})
 	})
+}
+
+// expectNoAbandonedSite checks that the cluster no longer waits for the sign-in site that folders up to 1.11.0 have.
+// Its webhook would become a problem in the status within seconds, and its key within a week.
+func expectNoAbandonedSite(t *testing.T, dir string) {
+	t.Helper()
+	ask := func(command string, answer any) {
+		t.Helper()
+		out := rig.Shell(t, dir, "bin/strongroom "+command+" --client-config run/demo/alice.toml --output json")
+		rig.Check(t, wire.Unmarshal([]byte(out), answer))
+	}
+
+	var tenant wire.Tenant
+	ask("tenant get "+demoTenant, &tenant)
+	if tenant.Name != demoTenant || tenant.Frontend != nil {
+		t.Errorf("the tenant %q has the webhook %+v", tenant.Name, tenant.Frontend)
+	}
+
+	var all wire.Clients
+	ask("client list", &all)
+	if len(all.Clients) == 0 {
+		t.Error("the cluster lists no clients")
+	}
+	for _, c := range all.Clients {
+		if strings.HasSuffix(c.Identity, "/site") && !c.Suspended && !c.Replaced {
+			t.Errorf("%s is still admitted, and nothing renews its key", c.Identity)
+		}
+	}
 }
 
 // unpackRack gives the rack in an archive a folder and free ports.
@@ -98,7 +129,7 @@ func unpackRack(t *testing.T, archive, rack string) {
 			rig.Write(t, path, strings.NewReplacer(replacements...).Replace(string(text)))
 		}
 	}
-	for _, formerPort := range []string{"acme/portal.port", "acme/desk.port", "site/address"} { // other tests may have chosen it
+	for _, formerPort := range []string{"acme/portal.port", "acme/desk.port"} { // other tests may have chosen it
 		rig.Check(t, os.RemoveAll(filepath.Join(rack, formerPort)))
 	}
 }
@@ -113,10 +144,9 @@ func makeRackAtLevel3(ctx context.Context, t *testing.T, rack, program string) {
 	defer func() { rig.Check(t, r.Close()) }()
 	rig.Check(t, r.Up(ctx))
 	_, errWeb := r.IssueClient(ctx, firmwaresim.Frontend, demoTenant, "web")
-	_, errSite := r.IssueClient(ctx, firmwaresim.Frontend, demoTenant, "site")
 	_, errAuditor := r.IssueClient(ctx, firmwaresim.Auditor, "", "demo")
 	seen, err := r.Cluster(ctx, r.Chassis[0])
-	rig.Check(t, errors.Join(errWeb, errSite, errAuditor, err))
+	rig.Check(t, errors.Join(errWeb, errAuditor, err))
 	if seen.FeatureLevel != 3 {
 		t.Fatalf("the rack has feature level %d, want 3; the program needs the build tag failpoints", seen.FeatureLevel)
 	}

@@ -15,7 +15,6 @@ import (
 
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/firmware-sim/internal/company"
-	"strongroom.internal/firmware-sim/site"
 )
 
 // upTimeout bounds the way to three ready nodes and the demo.
@@ -55,7 +54,7 @@ at once.`,
 	c.Flags().IntVar(&o.nodes, "nodes", 3, "number of chassis in a new rack")
 	c.Flags().StringVar(&o.hardware, "hardware", "", "tokens of a new rack: softhsm (default), or tpm")
 	c.Flags().BoolVar(&o.measured, "measured", false, "seal the PINs of a new rack to what its chassis boot")
-	c.Flags().BoolVar(&o.demo, "demo", false, "run the portal with a directory of made-up people, and the demo site, and print what to try")
+	c.Flags().BoolVar(&o.demo, "demo", false, "run the portal with a directory of made-up people, and print what to try")
 	return c
 }
 
@@ -157,23 +156,19 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 			stopAgent()
 		}
 	}()
-	oldSite, err := site.Start(ctx, rack, site.Config{
-		Tenant: demoTenant, Log: log, OnMessage: company.NewTextPrinter(out),
-	})
+	stopGateway, err := d.startGateway(ctx, out)
 	if err != nil {
-		return nil, fmt.Errorf("starting the demo's site: %w", err)
+		return nil, fmt.Errorf("starting the gateway of the tenant %s: %w", demoTenant, err)
 	}
-	fmt.Fprintf(&tour, "The deprecated demo site, with a simulated Mac and phone side by side: %s\n", oldSite.URL)
 	acme, err := company.Start(ctx, rack, out)
 	if err != nil {
-		return nil, errors.Join(err, oldSite.Close())
+		stopGateway()
+		return nil, err
 	}
 	stop = func() {
 		stopAgent()
+		stopGateway()
 		acme.Close()
-		if err := oldSite.Close(); err != nil {
-			log.Error("stopping the demo's site", "error", err)
-		}
 	}
 	if err := d.backUpAndDrill(ctx); err != nil { // the demo works without, and the console says what is missing
 		log.Warn("the demo has no tested backup", "error", err)

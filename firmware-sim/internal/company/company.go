@@ -68,10 +68,11 @@ func (c *Company) start(ctx context.Context, printer *messagePrinter) error {
 	if err != nil {
 		return fmt.Errorf("starting the mail server: %w", err)
 	}
-	gateway, err := c.startGateway(printer)
+	gateway, stopGateway, err := printer.startGateway()
 	if err != nil {
 		return fmt.Errorf("starting the gateway for text messages: %w", err)
 	}
+	c.stops = append(c.stops, stopGateway)
 	port, err := c.choosePort("portal.port")
 	if err != nil {
 		return fmt.Errorf("choosing the portal's port: %w", err)

@@ -47,33 +47,33 @@ func (p *messagePrinter) printText(m wire.MessageData) {
 	p.print(fmt.Sprintf("To %s, by %s:", m.To.Reveal(), m.Channel), cmp.Or(m.Text.Reveal(), m.Digits.Reveal()))
 }
 
-// NewTextPrinter returns a function that prints another tenant's text messages and calls like those of the company.
-func NewTextPrinter(out io.Writer) func(wire.MessageData) {
-	return (&messagePrinter{out: out}).printText
+// StartGateway prints the text messages and calls of another tenant like those of the company.
+// It returns the webhook that this tenant needs for them.
+func StartGateway(out io.Writer) (_ wire.Webhook, stop func(), _ error) {
+	return (&messagePrinter{out: out}).startGateway()
 }
 
-// startGateway prints text messages and calls, and returns the tenant's webhook for them.
-func (c *Company) startGateway(printer *messagePrinter) (wire.Webhook, error) {
+// startGateway prints text messages and calls, and returns a tenant's webhook for them.
+func (p *messagePrinter) startGateway() (_ wire.Webhook, stop func(), _ error) {
 	secret := newWebhookSecret()
 	handler, err := client.NewWebhookHandler(secret, func(_ context.Context, body []byte) error {
 		var message wire.Message
 		if err := wire.Unmarshal(body, &message); err != nil {
 			return err
 		}
-		printer.printText(message.Data)
+		p.printText(message.Data)
 		return nil
 	})
 	if err != nil {
-		return wire.Webhook{}, err
+		return wire.Webhook{}, nil, err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return wire.Webhook{}, err
+		return wire.Webhook{}, nil, err
 	}
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = server.Serve(listener) }() // ends with Close
-	c.stops = append(c.stops, func() { _ = server.Close() })
-	return wire.Webhook{URL: "http://" + listener.Addr().String(), Secret: secret}, nil
+	return wire.Webhook{URL: "http://" + listener.Addr().String(), Secret: secret}, func() { _ = server.Close() }, nil
 }
 
 // startMailServer prints the portal's mail, and returns the table of the portal's configuration for it.
