@@ -69,7 +69,6 @@ func TestHTMLManual(t *testing.T) {
 			"stolen phone":                     "/support/helpdesk.html#a-phone-is-stolen",
 			"allow_import":                     "/reference/reference.html#policy.allow_import",
 			"new phone":                        "/administer/portal.html#move-to-a-new-phone",
-			`"Delete old entries" in audit.md`: "/audit/retention.html",
 			"k8s":                              "/connect/agent.html#kubernetes",
 			"add a node":                       "/operate/nodes.html#add-a-node",
 		} {

@@ -33,9 +33,8 @@ func readMessages(t *testing.T) map[string][]string {
 	return messages
 }
 
-// Redirects are for released programs. Today's messages cite today's places.
 func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
-	headings, redirects := 0, readRedirects(t)
+	headings := 0
 	for file, texts := range readMessages(t) {
 		for _, text := range texts {
 			if strings.Contains(text, "the manual") {
@@ -44,8 +43,6 @@ func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
 			for _, found := range reference.FindAllStringSubmatch(text, -1) {
 				cited := citation{title: found[1], page: strings.TrimPrefix(found[2], "/usr/share/doc/strongroom/")}
 				switch {
-				case redirects[cited] != "":
-					t.Errorf("%s cites %s, which has moved to %s", file, cited, redirects[cited])
 				case !cited.exists(t):
 					t.Errorf("%s cites %s, which doesn't exist", file, cited)
 				case cited.title != "":

@@ -3,7 +3,6 @@
 package docs
 
 import (
-	"cmp"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -67,15 +66,6 @@ func (m installedManual) checkCitation(t *testing.T, cited citation) {
 	}
 }
 
-// checkRedirect checks that the cited name at the top has the old heading, and below it a link to the new place.
-func (m installedManual) checkRedirect(t *testing.T, cited citation, to string) {
-	t.Helper()
-	_, below, _ := strings.Cut(m[cited.page], "# "+cmp.Or(cited.title, cited.page)+"\n")
-	if links := matches(link, below); len(links) == 0 || links[0] != to {
-		t.Errorf("the package doesn't lead from %s to %s", cited, to)
-	}
-}
-
 func (m installedManual) checkLinks(t *testing.T, page string) {
 	t.Helper()
 	for _, to := range matches(link, m.prose(page)) {
@@ -91,17 +81,6 @@ func (m installedManual) checkLinks(t *testing.T, page string) {
 
 func TestPackagedManual(t *testing.T) {
 	installed := unpackManual(t)
-	t.Run("resolves the citations of each release", func(t *testing.T) {
-		redirects := readRedirects(t)
-		for cited, to := range redirects {
-			installed.checkRedirect(t, cited, to)
-		}
-		for _, cited := range releasedCitations(t) {
-			if redirects[cited] == "" {
-				installed.checkCitation(t, cited)
-			}
-		}
-	})
 	t.Run("resolves all that a message can cite", func(t *testing.T) {
 		for _, page := range manualPages(t) {
 			for _, title := range matches(heading, prose(t, page)) {

@@ -9,8 +9,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-
-	"strongroom.internal/appliance/package/internal/redirect"
 )
 
 // site has the files of the HTML manual, by their paths.
@@ -31,10 +29,6 @@ func buildSite(source fs.FS) (site, error) {
 	if front < 0 {
 		return nil, fmt.Errorf("the source folder has no %s", frontSource)
 	}
-	redirects, err := redirect.ReadAll(source)
-	if err != nil {
-		return nil, err
-	}
 
 	listed := slices.DeleteFunc(slices.Clone(pages), (*page).isChangelog)
 	files, sidebar := site{}, buildSidebar(pages[front], listed)
@@ -46,7 +40,7 @@ func buildSite(source fs.FS) (site, error) {
 			return nil, fmt.Errorf("copying a file for %s: %w", p.Path, err)
 		}
 	}
-	if files["static/index.js"], err = formatIndex(listed, redirects); err != nil {
+	if files["static/index.js"], err = formatIndex(listed); err != nil {
 		return nil, err
 	}
 	static, _ := fs.Glob(assets, "static/*") // the pattern is right

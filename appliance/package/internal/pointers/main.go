@@ -4,7 +4,6 @@
 //
 // Messages name a page without its folder, and often one of its headings. So a pointer has the page's file name, and
 // links to each of its headings. A symbolic link wouldn't do: the page's relative links would lead nowhere.
-// Pages and headings that have moved get pointers too, from the table of redirects.
 package main
 
 import (
@@ -14,11 +13,9 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/package/internal/anchor"
-	"strongroom.internal/appliance/package/internal/redirect"
 )
 
 var (
@@ -66,22 +63,6 @@ func buildPointers(manual fs.FS) (map[string][]string, error) {
 		}
 		pointers[name] = linkHeadings(page, text)
 	}
-
-	redirects, err := redirect.ReadAll(manual)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range redirects {
-		switch {
-		case hasFile(manual, r.OldPage):
-			return nil, fmt.Errorf("a pointer would replace the page %s: delete its redirect", r.OldPage)
-		case r.OldHeading == "":
-			title := formatSection("# "+r.OldPage, r.Page, r.Fragment)
-			pointers[r.OldPage] = slices.Insert(pointers[r.OldPage], 0, title)
-		default:
-			pointers[r.OldPage] = append(pointers[r.OldPage], formatSection("## "+r.OldHeading, r.Page, r.Fragment))
-		}
-	}
 	return pointers, nil
 }
 
@@ -94,11 +75,7 @@ func hasFile(manual fs.FS, name string) bool {
 func linkHeadings(page string, text []byte) (sections []string) {
 	anchors := anchor.Set{}
 	for _, found := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
-		sections = append(sections, formatSection(found[0], page, "#"+anchors.Add(found[1])))
+		sections = append(sections, fmt.Sprintf("%s\nSee [%s](%[2]s#%s).\n", found[0], page, anchors.Add(found[1])))
 	}
 	return sections
-}
-
-func formatSection(headingLine, page, fragment string) string {
-	return fmt.Sprintf("%s\nSee [%s](%[2]s%s).\n", headingLine, page, fragment)
 }

@@ -8,7 +8,6 @@
  * @property {string} heading
  * @property {string} text
  * @property {boolean} isGuide false for the reference and the front page
- * @property {boolean} [isMoved] true for a redirect: page is the former file name, and heading the former heading
  *
  * @typedef {{entry: Entry, heading: Set<string>, page: Set<string>, counts: Map<string, number>, length: number}} Analysed
  * @typedef {{entries: Entry[], isMatch: (word: string) => boolean}} Found
@@ -117,24 +116,11 @@ function scoreEntry({ entry, heading, page, counts, length }, rarities) {
 }
 
 /**
- * Returns the redirects for a query that is a former heading or file name, or a whole citation from a message.
- * @param {Entry[]} entries
- * @param {string} query in lower case
- */
-function findRedirects(entries, query) {
-  const cited = query.replace(/^see |"|\.$/g, "");
-  return entries.filter(
-    ({ isMoved, heading, page }) =>
-      isMoved && [heading, `${heading} in ${page}`].some((form) => form.toLowerCase() === cited),
-  );
-}
-
-/**
  * @param {Entry[]} entries
  * @returns {(query: string) => Found} a search that returns the best entry first
  */
 function createSearch(entries) {
-  const sections = entries.filter((entry) => !entry.isMoved).map(analyseEntry);
+  const sections = entries.map(analyseEntry);
   /** @type {Map<string, number>} how many entries have each term */
   const frequencies = new Map();
   for (const { counts } of sections) {
@@ -165,7 +151,7 @@ function createSearch(entries) {
         return entry.isGuide || count <= maxPerOtherPage;
       });
     return {
-      entries: [...findRedirects(entries, name), ...ranked],
+      entries: ranked,
       isMatch: (word) => extractTerms(word).some((term) => rarities.has(term)),
     };
   };
