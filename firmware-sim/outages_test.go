@@ -91,7 +91,7 @@ func measure(t *testing.T, prepare func(*Rack) error, faults []outage) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(r.AllowGuesses(t.Context()), r.Up(t.Context())); err != nil {
+	if err := errors.Join(r.AllowGuesses(), r.Up(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	o := &outages{soak: newSoak(t, r, 6)}

@@ -18,12 +18,6 @@ import (
 // maxFirstNodes is the most nodes that `cluster create` takes. Further chassis join.
 const maxFirstNodes = 7
 
-// canPair reports whether the rack's program has pairing codes. An earlier release doesn't.
-func (r *Rack) canPair(ctx context.Context) bool {
-	help, err := r.Run(ctx, "", "pair", "--help")
-	return err == nil && strings.Contains(help, "pairing code")
-}
-
 // Pair has a chassis that is off show its pairing code, and wait for an operator. paired receives nil when the node is in a cluster, or
 // else the error. Power it on afterwards.
 func (r *Rack) Pair(ctx context.Context, c *Chassis) (code string, paired <-chan error, err error) {

@@ -24,7 +24,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 
 	"strongroom.internal/cluster/durable"
@@ -136,7 +135,7 @@ func Create(ctx context.Context, c Config) (*Rack, error) {
 	}
 	r.trustDomain = cmp.Or(c.TrustDomain, defaultDomain)
 	r.setHardware(c.Hardware, c.Measured)
-	r.usesPairing = r.hardware == TPM && r.canPair(ctx)
+	r.usesPairing = r.hardware == TPM
 	boxes := c.Nodes
 	if c.Spare {
 		boxes++
@@ -346,13 +345,8 @@ func (r *Rack) Find(name string) (*Chassis, error) {
 	return nil, fmt.Errorf("there is no chassis %q", name)
 }
 
-// AllowGuesses has nodes answer wrong codes at once, however many there are. Earlier versions always did, and don't
-// know the limit. Call it before Up.
-func (r *Rack) AllowGuesses(ctx context.Context) error {
-	example, err := r.Run(ctx, "", "config", "example")
-	if err != nil || !strings.Contains(example, "wrong_codes") {
-		return err
-	}
+// AllowGuesses has nodes answer wrong codes at once, however many there are. Call it before Up.
+func (r *Rack) AllowGuesses() error {
 	for _, c := range r.Chassis {
 		text, err := os.ReadFile(c.ConfigFile())
 		if err != nil {

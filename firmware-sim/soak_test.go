@@ -45,7 +45,7 @@ func TestSoak(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if err := errors.Join(r.AllowGuesses(t.Context()), r.Up(t.Context())); err != nil {
+	if err := errors.Join(r.AllowGuesses(), r.Up(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	s := newSoak(t, r, 6)

@@ -22,7 +22,7 @@ func newRack(ctx context.Context, c firmwaresim.Config, fillers int) (*firmwares
 	if err != nil {
 		return nil, err
 	}
-	if err = rack.AllowGuesses(ctx); err == nil && fillers > 0 {
+	if err = rack.AllowGuesses(); err == nil && fillers > 0 {
 		fmt.Printf("\nGrowing a state by %d accounts\n", fillers)
 		if err = rack.Init(ctx, rack.Chassis[0]); err == nil {
 			err = fill(ctx, rack.Chassis[0], fillers)

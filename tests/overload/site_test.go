@@ -38,7 +38,7 @@ func newSite(t testing.TB) *site {
 	s := &site{t: t}
 	s.Rack, s.chips = rig.CreateOnSlowTPMs(t, swtpm.Speed{})
 	s.Heal(t)
-	rig.Check(t, s.AllowGuesses(rig.Deadline(t, rig.Patience)))
+	rig.Check(t, s.AllowGuesses())
 
 	s.tenant = s.Tenant(t)
 	ctx := rig.Deadline(t, rig.Patience)

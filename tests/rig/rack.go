@@ -99,7 +99,7 @@ func power() (*Rack, error) {
 	for _, c := range r.Chassis {
 		c.SetEnv("STRONGROOM_FAILPOINT=@" + FailpointFile(c))
 	}
-	if err := r.AllowGuesses(ctx); err != nil {
+	if err := r.AllowGuesses(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	rack, err := up(ctx, r)

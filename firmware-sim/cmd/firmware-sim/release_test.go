@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
@@ -70,9 +72,9 @@ func TestDemoStartsOnTheFolderOfEachRelease(t *testing.T) {
 		})
 	}
 	// One node often has the new level when it is ready. Three take longer, because the leader has to hear from the others.
-	t.Run("three nodes at level 3", func(t *testing.T) {
+	t.Run("three nodes at the last release's level", func(t *testing.T) {
 		start(t, func(ctx context.Context, rack string) {
-			makeRackAtLevel3(ctx, t, rack, filepath.Join(programs, "strongroom"))
+			makeRackAtFloor(ctx, t, rack, filepath.Join(programs, "strongroom"))
 		})
 	})
 }
@@ -134,11 +136,12 @@ func unpackRack(t *testing.T, archive, rack string) {
 	}
 }
 
-// makeRackAtLevel3 leaves three nodes that are off, with the feature level of release 1.5.0 and the keys of the demo's clients.
-func makeRackAtLevel3(ctx context.Context, t *testing.T, rack, program string) {
+// makeRackAtFloor leaves three nodes that are off, with the feature level of the last release and the keys of the demo's clients.
+func makeRackAtFloor(ctx context.Context, t *testing.T, rack, program string) {
 	t.Helper()
 	earlier := filepath.Join(t.TempDir(), "strongroom")
-	rig.Check(t, os.WriteFile(earlier, []byte("#!/bin/sh\nSTRONGROOM_KNOWN=3 exec '"+program+"' \"$@\"\n"), 0o700))
+	script := fmt.Sprintf("#!/bin/sh\nSTRONGROOM_KNOWN=%d exec '%s' \"$@\"\n", machine.Floor, program)
+	rig.Check(t, os.WriteFile(earlier, []byte(script), 0o700))
 	r, err := firmwaresim.Create(ctx, firmwaresim.Config{Dir: rack, Binary: earlier})
 	rig.Check(t, err)
 	defer func() { rig.Check(t, r.Close()) }()
@@ -147,7 +150,8 @@ func makeRackAtLevel3(ctx context.Context, t *testing.T, rack, program string) {
 	_, errAuditor := r.IssueClient(ctx, firmwaresim.Auditor, "", "demo")
 	seen, err := r.Cluster(ctx, r.Chassis[0])
 	rig.Check(t, errors.Join(errWeb, errAuditor, err))
-	if seen.FeatureLevel != 3 {
-		t.Fatalf("the rack has feature level %d, want 3; the program needs the build tag failpoints", seen.FeatureLevel)
+	if seen.FeatureLevel != machine.Floor {
+		t.Fatalf("the rack has feature level %d, want %d; the program needs the build tag failpoints",
+			seen.FeatureLevel, machine.Floor)
 	}
 }
