@@ -486,14 +486,7 @@ groups:
           summary: Push notifications fail. Users have to open the app themselves.
           runbook: Read `journalctl -u strongroom-connect@portal`. See "Push notifications don't arrive" in devices.md.
       - alert: StrongroomLogoutsFail
-        expr: |
-          max by (job, client) (strongroom_portal_logout_wait_seconds) > 600
-            # Portals or nodes of release 1.10 don't give that metric.
-            or (
-              sum by (job, client) (increase(strongroom_portal_logouts_total{outcome!="accepted"}[30m])) >= 3
-                unless sum by (job, client) (increase(strongroom_portal_logouts_total{outcome="accepted"}[30m])) > 0
-                unless on (job, client) strongroom_portal_logout_wait_seconds
-            )
+        expr: max by (job, client) (strongroom_portal_logout_wait_seconds) > 600
         labels: {severity: warning}
         annotations:
           summary: A back-channel logout has waited for over ten minutes, so a suspended user may still be signed in to the application.

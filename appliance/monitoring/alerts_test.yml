@@ -156,17 +156,6 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{}', value: 1}]
 
-  - name: all logouts fail at one application, and some at another
-    interval: 1m
-    input_series:
-      - {series: 'strongroom_portal_logouts_total{client="wiki", outcome="rejected"}', values: '0+1x30'}
-      - {series: 'strongroom_portal_logouts_total{client="git", outcome="unreachable"}', values: '0+1x30'}
-      - {series: 'strongroom_portal_logouts_total{client="git", outcome="accepted"}', values: '0+1x30'}
-    promql_expr_test:
-      - expr: count by (client) (ALERTS{alertstate="firing", alertname="StrongroomLogoutsFail"})
-        eval_time: 30m
-        exp_samples: [{labels: '{client="wiki"}', value: 1}]
-
   - name: one logout waits while others are accepted, and only repeats fail at another application
     interval: 1m
     input_series:

@@ -21,8 +21,8 @@ const (
 	// signature and a log entry. It leaves the token 30 seconds for a clock that is ahead.
 	tokenReuse = 90 * time.Second
 
-	// historyLife is how long a portal remembers a logout that the cluster doesn't list.
-	historyLife = 10 * time.Minute
+	// interruptionLife is how long a portal remembers an interrupted first try that the cluster doesn't list.
+	interruptionLife = 10 * time.Minute
 )
 
 // schedule decides which logout of one application is tried next. It reads no clock, and isn't safe for concurrent use.
@@ -33,8 +33,10 @@ const (
 type schedule struct {
 	due        []wire.Logout        // the cluster's latest list, without those that were taken since
 	deliveries map[string]*delivery // by the logout's id
-	history    map[string]*history  // likewise
 	budget     retryBudget
+
+	// interrupted has the new logouts for which signing has failed, by id, with the time when each was last seen.
+	interrupted map[string]time.Time
 
 	firstTries int  // in flight
 	isRetrying bool // another request is in flight
@@ -56,44 +58,21 @@ func (d *delivery) isOfNewLogout() bool { return d.logout.State == wire.LogoutNe
 
 func (d *delivery) isFirstTry() bool { return d.isOfNewLogout() && d.requests == 1 }
 
-// history is what this portal knows about a logout. It stands in for what nodes of release 1.10 don't say.
-type history struct {
-	state   string // as in wire.Logout
-	retries int    // that this portal has signed
-	seenAt  time.Time
-}
-
 func newSchedule() *schedule {
-	return &schedule{deliveries: map[string]*delivery{}, history: map[string]*history{}}
+	return &schedule{deliveries: map[string]*delivery{}, interrupted: map[string]time.Time{}}
 }
 
 // setDue replaces the list of due logouts.
 func (s *schedule) setDue(due []wire.Logout, now time.Time) {
-	maps.DeleteFunc(s.history, func(_ string, known *history) bool { return now.Sub(known.seenAt) > historyLife })
+	maps.DeleteFunc(s.interrupted, func(_ string, seenAt time.Time) bool { return now.Sub(seenAt) > interruptionLife })
 
 	s.due = slices.Clone(due)
-	isFromOldNode := len(due) > 0 && due[0].State == ""
-	for i := range s.due {
-		logout := &s.due[i]
-		known := s.recall(*logout, now)
-		if isFromOldNode || known.state == wire.LogoutNew {
-			logout.State = cmp.Or(known.state, wire.LogoutNew)
+	for i, logout := range s.due {
+		if _, isInterrupted := s.interrupted[logout.ID]; isInterrupted {
+			s.due[i].State = wire.LogoutNew
+			s.interrupted[logout.ID] = now
 		}
 	}
-
-	if isFromOldNode { // which always lists the oldest first
-		slices.SortStableFunc(s.due, func(x, y wire.Logout) int {
-			return s.history[x.ID].retries - s.history[y.ID].retries
-		})
-	}
-}
-
-// recall returns the history of a logout, which is empty if there was none.
-func (s *schedule) recall(logout wire.Logout, now time.Time) *history {
-	known := cmp.Or(s.history[logout.ID], &history{})
-	known.seenAt = now
-	s.history[logout.ID] = known
-	return known
 }
 
 // takeNext returns the delivery whose turn it is, or nil.
@@ -149,18 +128,10 @@ func (s *schedule) recordToken(d *delivery, token string, now time.Time) {
 	d.token, d.signedAt = token, now
 	s.deliveries[d.logout.ID] = d
 
-	known := s.recall(d.logout, now)
-	known.state = wire.LogoutUnreachable
+	delete(s.interrupted, d.logout.ID)
 	if !d.isOfNewLogout() {
-		known.retries++
 		d.isInTurn = s.budget.recordSignature(now)
 	}
-}
-
-// recordRival notes that another portal has taken the logout.
-func (s *schedule) recordRival(d *delivery, now time.Time) {
-	known := s.recall(d.logout, now)
-	known.state = cmp.Or(known.state, wire.LogoutUnreachable)
 }
 
 // recordInterruption notes that the cluster or the signing key has failed. Nothing is signed until the next list. A new
@@ -168,7 +139,7 @@ func (s *schedule) recordRival(d *delivery, now time.Time) {
 func (s *schedule) recordInterruption(d *delivery, now time.Time) {
 	s.due = nil
 	if d.isOfNewLogout() {
-		s.recall(d.logout, now).state = wire.LogoutNew
+		s.interrupted[d.logout.ID] = now
 	}
 }
 
@@ -203,5 +174,4 @@ func (s *schedule) recordOutcome(d *delivery, result outcome, now time.Time) {
 	}
 
 	delete(s.deliveries, d.logout.ID)
-	s.recall(d.logout, now).state = wire.LogoutScheduled
 }

@@ -87,8 +87,7 @@ func (s *Sender) pollCluster(ctx context.Context, workers map[string]*worker) {
 	for pauseUnlessDone(ctx, pollInterval) {
 		list, err := s.cluster.ListLogouts(ctx)
 		if err != nil {
-			warnings.warnSparingly(ctx,
-				"no application gets logouts until the cluster answers and all its nodes are upgraded", err)
+			warnings.warnSparingly(ctx, "no application gets logouts until the cluster answers", err)
 			continue
 		}
 
@@ -103,13 +102,8 @@ func (s *Sender) pollCluster(ctx context.Context, workers map[string]*worker) {
 	}
 }
 
-// recordWait sets a client's metric. It removes it if the node is too old to list queues, so that the alert can tell.
+// recordWait sets a client's metric.
 func (s *Sender) recordWait(clientID string, queues []wire.LogoutQueue) {
-	if queues == nil {
-		s.waits.DeleteLabelValues(clientID)
-		return
-	}
-
 	var seconds int64
 	for _, queue := range queues {
 		if queue.Client == clientID {

@@ -105,9 +105,7 @@ func (w *worker) signToken(ctx context.Context, next *delivery) bool {
 	case err != nil:
 		w.warnings.warnSparingly(ctx, "a logout has to wait", err)
 		w.schedule.recordInterruption(next, time.Now())
-	case token == "":
-		w.schedule.recordRival(next, time.Now())
-	default:
+	case token != "":
 		w.schedule.recordToken(next, token, time.Now())
 	}
 	return next.token != ""

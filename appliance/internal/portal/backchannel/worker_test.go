@@ -28,8 +28,7 @@ const (
 // network is the cluster and one application in virtual time. The cluster follows the API's descriptions of its three
 // operations on logouts. Its list is simpler than a node's, whose order has tests of its own.
 type network struct {
-	t         *testing.T
-	isOldNode bool // of release 1.10: it lists the oldest logouts, without their state
+	t *testing.T
 
 	mu         sync.Mutex
 	logouts    []*queued
@@ -111,17 +110,11 @@ func (n *network) listDue() (list []wire.Logout) {
 	due := slices.DeleteFunc(slices.Clone(n.logouts), func(q *queued) bool {
 		return q.isAccepted || time.Now().Before(q.pausedUntil)
 	})
-	if !n.isOldNode {
-		slices.Reverse(due)
-		slices.SortStableFunc(due, func(x, y *queued) int { return cmp.Compare(x.rank(), y.rank()) })
-	}
+	slices.Reverse(due)
+	slices.SortStableFunc(due, func(x, y *queued) int { return cmp.Compare(x.rank(), y.rank()) })
 
 	for _, q := range due[:min(len(due), listLength)] {
-		logout := q.Logout
-		if n.isOldNode {
-			logout.State = ""
-		}
-		list = append(list, logout)
+		list = append(list, q.Logout)
 	}
 	return list
 }
@@ -187,19 +180,14 @@ func TestNewLogoutIsDeliveredWhateverWaits(t *testing.T) {
 		others          string
 		count           int
 		earlier, within time.Duration
-		isOldNode       bool
 	}{
 		"failing for an hour":        {others: "failing", count: 500, earlier: time.Hour, within: atOnce},
 		"failing, and not yet tried": {others: "failing", count: 500, earlier: 2 * time.Second, within: atOnce},
 		"a few that hang":            {others: "hanging", count: 10, earlier: 2 * time.Second, within: atOnce},
 		"many that hang":             {others: "hanging", count: 500, earlier: 3 * time.Second, within: requestTimeout},
-		"failing, at an old node": {
-			others: "failing", count: listLength - 1, earlier: time.Hour, within: atOnce, isOldNode: true,
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runInNetwork(t, func(n *network) {
-				n.isOldNode = test.isOldNode
 				n.add(test.others, wire.LogoutNew, test.count)
 				n.startPortal()
 				n.pass(test.earlier)
@@ -212,28 +200,20 @@ func TestNewLogoutIsDeliveredWhateverWaits(t *testing.T) {
 
 func TestRetriesCostEachPortalOneSignatureIn90Seconds(t *testing.T) {
 	const count, length = 50, 3 * time.Hour
-	for name, test := range map[string]struct {
-		portals   int
-		isOldNode bool
-	}{
-		"one portal":    {portals: 1},
-		"three portals": {portals: 3},
-		"an old node":   {portals: 1, isOldNode: true},
-	} {
+	for name, portals := range map[string]int{"one portal": 1, "three portals": 3} {
 		t.Run(name, func(t *testing.T) {
 			runInNetwork(t, func(n *network) {
-				n.isOldNode = test.isOldNode
 				failing := n.add("failing", wire.LogoutNew, count)
-				for range test.portals {
+				for range portals {
 					n.startPortal()
 				}
 				n.pass(length)
 
 				turns := int(length/tokenReuse) + 1
-				if retries := n.signatures - count; retries > test.portals*turns {
+				if retries := n.signatures - count; retries > portals*turns {
 					t.Errorf("%d signatures for retries", retries)
 				}
-				if retries := n.requests - n.signatures; retries > test.portals*int(length/retryPause) {
+				if retries := n.requests - n.signatures; retries > portals*int(length/retryPause) {
 					t.Errorf("%d requests with a used token", retries)
 				}
 				if i := slices.IndexFunc(failing, func(q *queued) bool { return q.tokens < 2 }); i >= 0 {
