@@ -40,9 +40,9 @@ type CompanySettings struct {
 	RADIUS config.Table `toml:"radius"`
 	// Those of [the directory sync](#directory). It gets the portal's `url`.
 	Directory config.Table `toml:"directory"`
-	// Those of [SMS](#sms), and the `url` at which the nodes reach it. It listens on `127.0.0.1:7313`, and gets its secret. Limits: needs feature level 6.
+	// Those of [SMS](#sms), and the `url` at which the nodes reach it. It listens on `127.0.0.1:7313`, and gets its secret.
 	SMS config.Table `toml:"sms"`
-	// Those of [the SIEM's connector](#siem), which sends the log of all tenants. Limits: needs feature level 6.
+	// Those of [the SIEM's connector](#siem), which sends the log of all tenants.
 	SIEM config.Table `toml:"siem"`
 }
 

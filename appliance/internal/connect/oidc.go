@@ -25,7 +25,7 @@ type oidcSettings struct {
 	SessionHours *int `toml:"session_hours"`
 	// Sends `email_verified` as false. Set it if users can change their own address in the directory.
 	UnverifiedEmail bool `toml:"unverified_email"`
-	// The TPM or token of this machine, with the key that signs ID tokens. Limits: not that of a node; needs feature level 6.
+	// The TPM or token of this machine, with the key that signs ID tokens. Limits: not that of a node.
 	Module *oidcModuleSettings `toml:"module"`
 	// The sign-in services that send users to the portal. Limits: each needs `public`, `secret_file`, `keys_url` or `keys_file`. Required.
 	Clients []oidcClientSettings `toml:"clients"`
@@ -59,8 +59,8 @@ type oidcClientSettings struct {
 	// For how many minutes its ID tokens and access tokens last. An ID token outlives a suspension. Default: 5. Limits: 1 to the length
 	// of `session_hours`; needs `ask_password`.
 	TokenMinutes *int `toml:"token_minutes"`
-	// It gets refresh tokens, which renew its access tokens until the user's session ends. Limits: needs `ask_password`
-	// and feature level 6; not with `public`.
+	// It gets refresh tokens, which renew its access tokens until the user's session ends. Limits: needs `ask_password`;
+	// not with `public`.
 	RefreshTokens bool `toml:"refresh_tokens"`
 	// How its ID tokens are signed. Default: `RS256`. Limits: `RS256`, or `ES256`, which needs `module`.
 	TokenAlgorithm string `toml:"token_algorithm"`
@@ -72,8 +72,7 @@ type oidcClientSettings struct {
 	// The addresses to which users may be sent after a logout. Limits: as for `redirect_uris`.
 	PostLogoutRedirectURIs []string `toml:"post_logout_redirect_uris" example:"[\"https://intranet.acme.example/\"]"`
 	// The address to which the portal posts a logout token after a sign-out, a suspension, a reset or a theft report.
-	// Default: the application isn't notified. Limits: up to 512 characters; https, or http on localhost; needs feature
-	// level 8.
+	// Default: the application isn't notified. Limits: up to 512 characters; https, or http on localhost.
 	BackChannelLogoutURI string `toml:"backchannel_logout_uri" example:"\"https://intranet.acme.example/callback?logout=backchannel\""`
 	// Only a passkey counts as the second factor for this client.
 	RequirePasskey bool `toml:"require_passkey"`
@@ -191,7 +190,7 @@ func (s oidcClientSettings) newClient(report config.Report, log hclog.Logger) *o
 		AskPassword: s.AskPassword, RequirePasskey: s.RequirePasskey, GroupsUnder: s.GroupsUnder, LogoutRedirectURIs: s.PostLogoutRedirectURIs,
 		BackChannelLogoutURI: s.BackChannelLogoutURI, RefreshTokens: s.RefreshTokens,
 	}
-	if len(s.AllowedGroups) > 0 { // release 1.7 takes an empty list for the default
+	if len(s.AllowedGroups) > 0 { // an empty list means the default
 		c.AllowedGroups = readAllowedGroups(report, s.AllowedGroups)
 	}
 	if _, err := directory.NormalDN(s.GroupsUnder); s.GroupsUnder != "" && err != nil {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
@@ -51,9 +49,7 @@ func (s *service) addPortalChecks(c portal.Config, settings *oidcSettings) {
 		}
 		return result, err
 	}
-	s.requiredProbe = func(ctx context.Context) error {
-		return errors.Join(s.checkTenantOfReceipts(ctx, c.ReceiptsFor), s.checkLevelForModule(ctx, c.OIDC))
-	}
+	s.requiredProbe = func(ctx context.Context) error { return s.checkTenantOfReceipts(ctx, c.ReceiptsFor) }
 	if c.OIDC == nil {
 		return
 	}
@@ -80,25 +76,6 @@ func (s *service) checkTenantOfReceipts(ctx context.Context, tenant string) erro
 	}
 	return fmt.Errorf("receipts_for_tenant: %q is not the tenant of this portal's key, %s, so nobody can sign in; "+
 		"correct the name", tenant, identity)
-}
-
-// checkLevelForModule checks that the cluster's feature level supports token keys in a module.
-// A front-end can infer the level only from an account, so the check passes if it can't read one.
-func (s *service) checkLevelForModule(ctx context.Context, provider *oidc.Provider) error {
-	if provider == nil || !provider.Keys.IsInModule() {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	list, err := s.cluster.ListAccounts(ctx, wire.AccountQuery{Limit: 1})
-	if err != nil || len(list.Accounts) == 0 {
-		return nil
-	}
-	if account, err := s.cluster.GetAccount(ctx, list.Accounts[0].Account); err == nil && account.Sessions == nil {
-		return errors.New("oidc.module: needs feature level 6; upgrade all nodes, and use only token_keys_file until then")
-	}
-	return nil
 }
 
 // computeFingerprint returns a short digest for comparing a value between portals.

@@ -196,18 +196,7 @@ func (d *Desk) suspend(v visit, form *actForm) error {
 	for some := range slices.Chunk(ids, maxSuspendedAtOnce) {
 		// The report comes last, because it removes the browsers that aren't suspended by then.
 		reportsTheft := form.Act.Name == actStolenPhone && slices.Contains(some, ids[len(ids)-1])
-		errOfAll := put(wire.AccountSuspension{Credentials: some, Stolen: reportsTheft})
-		if reportsTheft && hasProblem(errOfAll, "feature-level", "invalid") {
-			d.Log.Warn("below feature level 6, a stolen phone ends only the sessions of what is ticked", "login", form.Login())
-			errOfAll = put(wire.AccountSuspension{Credentials: some})
-		}
-		if !hasProblem(errOfAll, "feature-level", "invalid") {
-			err = errors.Join(err, errOfAll)
-			continue
-		}
-		for _, id := range some { // below feature level 5
-			err = errors.Join(err, put(wire.AccountSuspension{Credential: id}))
-		}
+		err = errors.Join(err, put(wire.AccountSuspension{Credentials: some, Stolen: reportsTheft}))
 	}
 	if err == nil {
 		d.Log.Info("suspended", "by", v.staff.Login, "login", form.Login(), "credentials", ids)

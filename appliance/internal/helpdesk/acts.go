@@ -154,7 +154,7 @@ type caseFile struct {
 func (c caseFile) ObstacleToOfficers() string {
 	switch a := c.Account; {
 	case c.policy.Officers == nil:
-		return "Officers can do nothing here, because the tenant isn't managed, or the cluster is below feature level 5."
+		return "Officers can do nothing here, because the tenant isn't managed."
 	case !a.ErasedAt.IsZero():
 		return "Officers can do nothing for an account that was deleted."
 	case !a.Managed && a.ManagedFrom.After(c.Now):

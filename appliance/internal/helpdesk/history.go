@@ -46,19 +46,14 @@ func (r historyRow) isUntrustedBrowser() bool {
 
 // readHistory describes the history of a subject who has an account.
 func (s subject) readHistory() history {
-	var signIns, others []wire.PastSignIn
+	var others []wire.PastSignIn
 	for _, attempt := range s.Account.Attempts {
-		switch {
-		case attempt.Outcome == "rules-changed": // the connector has asked again
-		case canAdmitOrRefuse(attempt.Operation):
-			signIns = append(signIns, convertAttempt(attempt))
-		case strings.HasPrefix(audit.DescribeOutcome(attempt.Outcome), "Refused"):
-			others = append(others, convertAttempt(attempt))
+		if isOtherRefusal(attempt) {
+			others = append(others, convertRefusal(attempt))
 		}
 	}
 
-	// Nodes of release 1.8 and older send only the attempts, which lack denials.
-	logged := cmp.Or(s.Account.History, &wire.History{SignIns: signIns, Incomplete: true})
+	logged := cmp.Or(s.Account.History, &wire.History{Incomplete: true})
 	h := history{
 		SignIns: s.describeRows(logged.SignIns), Denials: s.describeRows(listAlarmingDenials(logged.Denials)),
 		OtherRefusals: s.describeRows(others), IsIncomplete: logged.Incomplete,
@@ -93,21 +88,21 @@ func canAdmitOrRefuse(operation string) bool {
 	return isProof || operation == "begin-sign-in" || operation == audit.OpIssueToken
 }
 
-func convertAttempt(a wire.Attempt) wire.PastSignIn {
+// isOtherRefusal reports whether an attempt was refused, and isn't a sign-in.
+func isOtherRefusal(a wire.Attempt) bool {
+	if a.Outcome == "rules-changed" { // the connector has asked again
+		return false
+	}
+	return !canAdmitOrRefuse(a.Operation) && strings.HasPrefix(audit.DescribeOutcome(a.Outcome), "Refused")
+}
+
+func convertRefusal(a wire.Attempt) wire.PastSignIn {
 	x := wire.PastSignIn{
 		At: a.At, Application: a.Service, Count: 1, Place: a.Place, Operation: a.Operation, Client: a.Client, Entry: a.Entry,
+		Result: string(audit.SignInRefused), Reason: a.Outcome,
 	}
 	if a.Pass {
 		x.Factor = "pass"
-	}
-
-	switch a.Outcome {
-	case wire.Accepted, wire.Done:
-		x.Result = string(audit.SignInAdmitted)
-	case wire.Waived:
-		x.Result = string(audit.SignInWaived)
-	default:
-		x.Result, x.Reason = string(audit.SignInRefused), a.Outcome
 	}
 	return x
 }

@@ -45,9 +45,8 @@ func diagnoseGaps(h history) []finding {
 		return nil
 	}
 	return []finding{{
-		Text: "Sign-ins and denials may be missing from this page.",
-		Advice: "Load it again. If this stays, tell the operators: " +
-			"a node can't search its log, or is older than the help desk.",
+		Text:   "Sign-ins and denials may be missing from this page.",
+		Advice: "Load it again. If this stays, tell the operators: a node can't search its log.",
 	}}
 }
 

@@ -1,7 +1,6 @@
 package helpdesk
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +37,7 @@ func TestVerdictIsGreenOnlyWithoutDoubt(t *testing.T) {
 		"also kept out":     {func(s *situation) { addDenials(s, "not-me"); suspendApp(s) }, toneBad, "That Wasn't Me"},
 		"a refusal":         {func(s *situation) { refuseLastSignIn(s, "verify", "code", "wrong") }, toneUnsure, "has failed"},
 		"a failed search":   {func(s *situation) { s.Account.History.Incomplete = true }, toneUnsure, "may be missing"},
-		"an older node":     {func(s *situation) { s.Account.History = nil }, toneUnsure, "may be missing"},
+		"no history":        {func(s *situation) { s.Account.History = nil }, toneUnsure, "may be missing"},
 		"only a number":     {func(s *situation) { s.Account.Credentials[0].Kind = wire.KindPhone }, toneGood, "only by text"},
 		"a new password after a denial": {func(s *situation) {
 			addDenials(s, "not-me")
@@ -82,23 +81,5 @@ func TestAdviceBlamesTheClockOnlyForTheCodeOfAnApp(t *testing.T) {
 				t.Errorf("a wrong %s of somebody with a %s: %s", factor, kind, advice)
 			}
 		}
-	}
-}
-
-func TestHistoryOfAnOlderNodeHasItsAttempts(t *testing.T) {
-	s := healthySituation()
-	s.Account.History, s.Account.Attempts = nil, []wire.Attempt{
-		{Operation: "verify-backup-code", Outcome: "expired", Service: "vpn", Pass: true},
-		{Operation: "open-session", Outcome: "accepted"},
-		{Operation: "verify-browser", Outcome: "accepted", Client: "frontend/portal"},
-	}
-
-	var got []string
-	for _, row := range s.readHistory().SignIns {
-		got = append(got, row.Where+", "+row.Proof+", "+row.Outcome)
-	}
-	want := []string{"vpn, Temporary pass, Refused: expired", "frontend/portal, Trusted browser, Accepted"}
-	if !slices.Equal(got, want) {
-		t.Errorf("the rows are %q, want %q", got, want)
 	}
 }

@@ -58,7 +58,7 @@ func askRole(ctx context.Context, c *client.Client) (tenant, role string, err er
 	parts := strings.Split(identity, "/")
 	if len(parts) != 3 {
 		return "", "", fmt.Errorf("the node identifies this client key as %q, without a tenant and a role: "+
-			"upgrade the nodes first", list.Caller)
+			"use a key that was admitted for a tenant", list.Caller)
 	}
 	return parts[0], parts[1], nil
 }

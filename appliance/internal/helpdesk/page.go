@@ -100,11 +100,10 @@ func (d *Desk) showError(v visit, err error) {
 
 // problemAdvice says what to do about a problem, where the desk knows more than web.Explain.
 var problemAdvice = map[string]string{
-	"not-found":     "That is no longer there. Open the person's page again.",
-	"not-managed":   "Officers can do nothing in this tenant, because its policy doesn't set managed.",
-	"feature-level": "That needs feature level 5. Ask the operators to finish the upgrade.",
-	"limit":         "Too many requests are waiting. Ask the officers to decide some of them first.",
-	"ended":         "That request is already closed. Open it again to see the result.",
+	"not-found":   "That is no longer there. Open the person's page again.",
+	"not-managed": "Officers can do nothing in this tenant, because its policy doesn't set managed.",
+	"limit":       "Too many requests are waiting. Ask the officers to decide some of them first.",
+	"ended":       "That request is already closed. Open it again to see the result.",
 }
 
 // logAndExplainError returns plain words for any error.

@@ -16,7 +16,7 @@ import (
 type tenantPolicy struct {
 	HasRules bool
 	Passkeys wire.PasskeyPolicy // zero: the tenant has none
-	Officers *wire.Officers     // nil: the tenant isn't managed, or the cluster is below feature level 5
+	Officers *wire.Officers     // nil: the tenant isn't managed
 }
 
 func (c Config) fetchPolicy(ctx context.Context) (policy tenantPolicy, _ error) {
@@ -72,7 +72,7 @@ func (p tenantPolicy) listWarnings(deskOrigin, portalOrigin string) (warnings []
 			"and so trick an officer into signing it: move %q from officer_origins to passkey_origins", portalOrigin))
 	}
 	if p.Officers == nil {
-		return append(warnings, errors.New("the desk can only read and suspend: officers need managed = true in the tenant's policy, and feature level 5"))
+		return append(warnings, errors.New("the desk can only read and suspend: officers need managed = true in the tenant's policy"))
 	}
 	if !slices.Contains(p.Passkeys.OfficerOrigins, deskOrigin) {
 		warnings = append(warnings, fmt.Errorf("officers can't sign here: move %q from passkey_origins to officer_origins", deskOrigin))

@@ -27,12 +27,10 @@ func isAbout(p *wire.Proposal, account string) bool {
 	return p.Resets != nil && slices.ContainsFunc(p.Resets.Accounts, func(r wire.Reset) bool { return r.Account == account })
 }
 
-// listProposals lists the tenant's proposals, the newest first. There are none below feature level 5.
+// listProposals lists the tenant's proposals, the newest first.
 func (d *Desk) listProposals(ctx context.Context) ([]wire.Proposal, error) {
 	list, err := d.Keys.Helpdesk.GetProposals(ctx)
-	if hasProblem(err, "feature-level") {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(list.Proposals, func(a, b wire.Proposal) int { return b.OpenedAt.Compare(a.OpenedAt) })

@@ -3,7 +3,6 @@ package helpdesk
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -48,12 +47,10 @@ func newReportReader(cluster *client.Client) *report.Reader {
 // requireReport gives next the report, or shows a page with the progress that loads itself again.
 func (d *Desk) requireReport(v visit, next func(*report.Report) error) error {
 	r, progress, err := d.reports.Await(reportPatience)
-	switch {
-	case errors.Is(err, report.ErrLevel):
-		return badRequest(problemAdvice["feature-level"])
-	case err != nil:
+	if err != nil {
 		return err
-	case r == nil:
+	}
+	if r == nil {
 		v.w.Header().Set("Refresh", "1")
 		return d.renderPage(v, view{Page: "report-progress", Title: "Making the report", Data: progress})
 	}

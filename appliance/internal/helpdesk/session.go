@@ -2,7 +2,6 @@ package helpdesk
 
 import (
 	"context"
-	"crypto/rand"
 	"net/http"
 	"slices"
 	"strings"
@@ -29,11 +28,6 @@ type staffMember struct {
 type session struct {
 	staffMember
 	KeySalt string `json:",omitzero"` // see guard.DeriveSessionKey
-
-	// Below feature level 6, the cluster holds no sessions, and these count in their place.
-	Passkey, Generation string // of the proof; see wire.Proof
-	ID                  string
-	Began               time.Time
 }
 
 const (
@@ -80,38 +74,12 @@ func (d *Desk) findKeyID(v visit, s session) string {
 	return d.guard.DeriveSessionKey(v.w, v.r, s.KeySalt).ID(wire.SessionDesk)
 }
 
-// isSessionValid reports whether the passkey's proof still counts. Below feature level 5, no credential has a generation.
+// isSessionValid reports whether the cluster still holds the session, and its passkey works.
 func (d *Desk) isSessionValid(v visit, s session, a *wire.Account) bool {
-	if a.Sessions != nil || s.KeySalt != "" {
-		held := a.FindSession(d.findKeyID(v, s))
-		return held != nil && slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool {
-			return k.ID == held.Credential && credential.IsWorkingPasskey(k)
-		})
-	}
-
-	k := findCredential(a, s.Passkey)
-	works := k != nil && credential.Works(*k) && credential.IsAllowedFactor(*k)
-	return works && k.Generation == s.Generation && a.SuspendedAt.IsZero()
-}
-
-// newTicket returns the ticket that the session holds, and that a sign-out spends. It is nil below feature level 5, where proofs have no
-// generation, and no ticket lasts long enough. It is also nil for a session that the cluster holds.
-func (s session) newTicket() *wire.Ticket {
-	if s.Generation == "" || s.KeySalt != "" {
-		return nil
-	}
-	return &wire.Ticket{ID: wire.NewSecret("desk session " + s.ID), IssuedAt: s.Began, Holder: wire.NewSecret("desk"), LongLived: true}
-}
-
-// isSignedOut asks the cluster, so that no copy of the cookie outlives a sign-out.
-func (d *Desk) isSignedOut(ctx context.Context, s session) (bool, error) {
-	ticket := s.newTicket()
-	if ticket == nil {
-		return false, nil
-	}
-	ticket.Keep = true
-	answer, err := d.Keys.Verifier.Verify(ctx, s.Account, wire.Verification{Ticket: ticket})
-	return err == nil && answer.Outcome != wire.Done, err
+	held := a.FindSession(d.findKeyID(v, s))
+	return held != nil && slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool {
+		return k.ID == held.Credential && credential.IsWorkingPasskey(k)
+	})
 }
 
 func (d *Desk) unsealSession(v visit) (s session, ok bool) {
@@ -132,9 +100,6 @@ func (d *Desk) readValidSession(v visit) (*session, error) {
 		return nil, err
 	}
 	if isStaff, err := d.isStillStaff(v.context(), s.staffMember); !isStaff {
-		return nil, err
-	}
-	if isSignedOut, err := d.isSignedOut(v.context(), s); isSignedOut || err != nil {
 		return nil, err
 	}
 	return &s, nil
@@ -165,23 +130,18 @@ func (d *Desk) requireStaff(next handler) handler {
 }
 
 func (d *Desk) startSession(v visit, s session) {
-	s.ID, s.Began = rand.Text(), time.Now()
-	sealed := d.guard.Seal(d.guard.BindToBrowser(v.w, v.r, sessionCookie), s.Began.Add(sessionLifetime), s)
+	sealed := d.guard.Seal(d.guard.BindToBrowser(v.w, v.r, sessionCookie), time.Now().Add(sessionLifetime), s)
 	d.guard.SetCookie(v.w, sessionCookie, sealed, 0)
 }
 
 // signOut deletes the cookie also if the cluster doesn't answer: the person may be about to leave the computer.
 func (d *Desk) signOut(v visit) error {
 	d.guard.SetCookie(v.w, sessionCookie, "", 0)
-	var err error
-	s, ok := d.unsealSession(v)
-	if ok && s.KeySalt != "" {
-		_, err = d.Keys.Verifier.EndSession(v.context(), s.Account, d.findKeyID(v, s))
-	} else if ok && s.newTicket() != nil {
-		_, err = d.Keys.Verifier.Verify(v.context(), s.Account, wire.Verification{Ticket: s.newTicket()})
-	}
-	if err != nil && !hasProblem(err, "not-found") {
-		d.Log.Warn("the cluster hasn't noted a sign-out, so a copy of the cookie still works", "login", s.Login, "error", err)
+	if s, ok := d.unsealSession(v); ok {
+		_, err := d.Keys.Verifier.EndSession(v.context(), s.Account, d.findKeyID(v, s))
+		if err != nil && !hasProblem(err, "not-found") {
+			d.Log.Warn("the cluster hasn't noted a sign-out, so a copy of the cookie still works", "login", s.Login, "error", err)
+		}
 	}
 	v.redirect("/")
 	return nil

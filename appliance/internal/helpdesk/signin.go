@@ -1,7 +1,6 @@
 package helpdesk
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -158,13 +157,11 @@ func (d *Desk) beginPasskeyStep(v visit, member staffMember) (passkeyStep, error
 		return passkeyStep{}, refusal{http.StatusServiceUnavailable, "Passkeys are not set up for this address. " +
 			"Ask the operators to run “strongroom connect helpdesk check”."}
 	}
-	request := wire.NewSignIn{Purpose: wire.PurposeBrowser, Service: "Help desk"}
-	salt := ""
-	if policy.Passkeys.BindsOrigin { // feature level 6
-		salt = rand.Text()
-		use := wire.SessionUse{Kind: wire.SessionDesk, Minutes: int(sessionLifetime.Minutes())}
-		request.Session = &wire.NewSession{Key: d.guard.DeriveSessionKey(v.w, v.r, salt).PublicKey(), Uses: []wire.SessionUse{use}}
-		request.Passkey = &wire.PasskeyRequest{Origin: Origin(d.URL)}
+	salt := rand.Text()
+	use := wire.SessionUse{Kind: wire.SessionDesk, Minutes: int(sessionLifetime.Minutes())}
+	request := wire.NewSignIn{
+		Purpose: wire.PurposeBrowser, Service: "Help desk", Passkey: &wire.PasskeyRequest{Origin: Origin(d.URL)},
+		Session: &wire.NewSession{Key: d.guard.DeriveSessionKey(v.w, v.r, salt).PublicKey(), Uses: []wire.SessionUse{use}},
 	}
 	if at := guard.ClientAddress(v.r); at.IsValid() {
 		request.Address = at.String()
@@ -204,7 +201,6 @@ func (d *Desk) handlePasskeyForm(v visit) error {
 	if d.Directory == nil {
 		d.guard.RememberName(v.w, v.r, s.Login)
 	}
-	d.Log.Info("signed in", "login", s.Login, "credential", s.Passkey, "address", guard.ClientAddress(v.r))
 	d.startSession(v, s)
 	v.redirect(step.Next)
 	return nil
@@ -225,7 +221,7 @@ func (d *Desk) verifyPasskey(v visit, step passkeyStep) (session, error) {
 	switch {
 	case hasProblem(err, "ended", "not-found"), err == nil && answer.Outcome == wire.Ended:
 		return session{}, spentSignIn{errSignInOver}
-	case client.IsRejection(err), err == nil && (answer.Outcome != wire.Accepted || !guard.IsAnswerFrom(Origin(d.URL), response)):
+	case client.IsRejection(err), err == nil && answer.Outcome != wire.Accepted:
 		d.Log.Info("sign-in refused", "reason", "the passkey is refused", "login", member.Login, "address", guard.ClientAddress(v.r))
 		return session{}, errPasskeyRefused
 	case err != nil:
@@ -239,7 +235,8 @@ func (d *Desk) verifyPasskey(v visit, step passkeyStep) (session, error) {
 		return session{}, err
 	}
 	member.Account = a.Account // as the tenant has folded it, and as proposals and officers' entries have it
-	return session{staffMember: member, KeySalt: step.KeySalt, Passkey: answer.Credential, Generation: cmp.Or(answer.Proof, &wire.Proof{}).Generation}, nil
+	d.Log.Info("signed in", "login", member.Login, "credential", answer.Credential, "address", guard.ClientAddress(v.r))
+	return session{staffMember: member, KeySalt: step.KeySalt}, nil
 }
 
 // spentSignIn is a refusal after which the person has to begin again.

@@ -9,14 +9,9 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// takesSupportCases reports whether a request can have a ticket number, and say how the caller was verified.
-func (p tenantPolicy) takesSupportCases() bool {
-	return p.Officers != nil && p.Officers.SignSupportCases
-}
-
 // CallerChecks returns the choices for how the caller was verified, or nil if the form doesn't ask for a support case.
 func (f *actForm) CallerChecks() []audit.CallerCheck {
-	if !f.Proposes || !f.policy.takesSupportCases() {
+	if !f.Proposes {
 		return nil
 	}
 	return audit.CallerChecks
@@ -33,11 +28,6 @@ func readSupportCase(sent url.Values) wire.SupportCase {
 func (f *actForm) checkSupportCase() error {
 	c := f.SupportCase
 	switch {
-	case c == (wire.SupportCase{}):
-		return nil
-	case !f.policy.takesSupportCases():
-		return badRequest("The cluster can't record a ticket number or how the caller was verified until it has " +
-			"feature level 9. Ask again without them.")
 	case c.CallerVerifiedBy != "" && audit.DescribeCallerCheck(c.CallerVerifiedBy) == "":
 		return badRequest("Choose from the list how you verified the caller.")
 	case c.TicketNumber == "":
@@ -52,7 +42,7 @@ func (f *actForm) checkSupportCase() error {
 
 // ShowsSupportCase is true also for a request without one, if it could have one. Officers should see that it is absent.
 func (p *proposalPage) ShowsSupportCase() bool {
-	couldHaveOne := p.Resets != nil && p.policy.takesSupportCases()
+	couldHaveOne := p.Resets != nil && p.policy.Officers != nil
 	return couldHaveOne || p.SupportCase != (wire.SupportCase{})
 }
 

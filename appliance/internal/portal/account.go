@@ -199,15 +199,11 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		p.enrolment.showSeed(w, r, added, answer.Issued, flash{})
 	case do == "add-backup-codes" && !answer.Issued.BackupCodes.IsZero():
 		issued := issuedCodes{Account: c.Account, Login: c.Name, Codes: answer.Issued.BackupCodes.Reveal(), ShownIn: c.ref()}
-		p.renewSession(w, r, c.session)
 		p.enrolment.redirectToIssuedCodes(w, r, issued)
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
 		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal(), ShownIn: c.ref()})
 	case do == "protection-on":
 		p.protection.showProtectionIsOn(w, r, c.ref(), answer.Issued)
-	case do == "keys-only-on":
-		p.renewSession(w, r, c.session)
-		p.redirectHome(w, r, infoFlash(done))
 	default:
 		p.redirectHome(w, r, infoFlash(done))
 	}
@@ -227,17 +223,16 @@ func (p *myAccount) findObstacleToPhone(r *http.Request, c accountChange) string
 	if c.form.Get("do") != "add-phone" {
 		return ""
 	}
-	if policy, _ := p.fetchTenantPolicy(r); policy.StatesOffers && !policy.Offers.Phones {
+	if policy, err := p.fetchTenantPolicy(r); err == nil && !policy.Offers.Phones {
 		return "problem.policy"
 	}
 	return p.phoneNumbers.findPhoneProblem(c.form.Get("number"))
 }
 
-// removeUnfinishedApps ends the QR codes that a new one replaces, if the cluster has left them: below feature level 7,
-// or under open_enrolment. Below feature level 5, each removal would be mailed.
+// removeUnfinishedApps ends the QR codes that a new one replaces. The cluster leaves them under open_enrolment.
 func (p *myAccount) removeUnfinishedApps(r *http.Request, c accountChange, newest string) {
 	hadUnused := slices.ContainsFunc(c.account.Credentials, func(k wire.Credential) bool { return k.Unused })
-	if c.Generation == "" || !hadUnused {
+	if !hadUnused {
 		return
 	}
 
@@ -327,10 +322,11 @@ func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire
 		answer, err = p.Cluster.AddCredential(ctx, c.Account, wire.NewCredential{Name: name, AppPassword: &wire.AppPassword{}})
 	case "add-phone":
 		done = "account.done.number-exists"
-		phone := &wire.Phone{Number: wire.NewSecret(normalisePhoneNumber(c.form.Get("number"))), Channel: channel, Language: p.languageOfCode(r)}
+		number := wire.NewSecret(normalisePhoneNumber(c.form.Get("number")))
+		phone := &wire.Phone{Number: number, Channel: channel, Language: p.languageOf(r).Tag}
 		answer, err = p.Cluster.AddCredential(ctx, c.Account, wire.NewCredential{Phone: phone})
 	case "send":
-		answer, err = p.Cluster.SendCode(ctx, c.Account, wire.CodeRequest{Phone: id, Channel: channel, Language: p.languageOfCode(r)})
+		answer, err = p.Cluster.SendCode(ctx, c.Account, wire.CodeRequest{Phone: id, Channel: channel, Language: p.languageOf(r).Tag})
 	case "confirm":
 		done = "account.done.confirmed"
 		answer, err = p.Cluster.ConfirmCredential(ctx, c.Account, id, wire.Confirmation{Code: wire.NewSecret(c.form.Get("code"))})
@@ -347,25 +343,6 @@ func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire
 		err = &wire.Problem{Type: "invalid"}
 	}
 	return answer, done, err
-}
-
-// renewSession keeps the acting session going after a change that has ended all other proofs of its credential.
-func (p *myAccount) renewSession(w http.ResponseWriter, r *http.Request, s session) {
-	if s.keyID != "" { // the cluster has done that
-		return
-	}
-	in, err := p.Cluster.GetSignIn(r.Context(), s.Account, s.StepUp, wire.SignInQuery{})
-	if err != nil {
-		return // the person signs in again
-	}
-	by := proof{}.withDetails(in.Proof)
-	if _, byBackupCode := s.By[backupCodesID]; in.Proof == nil && byBackupCode { // a node of release 1.6 doesn't say
-		by.Credential = backupCodesID
-	}
-	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && by.Credential != "" {
-		s.proofRecord = newProofRecord(a, by)
-		p.sessions.setSessionCookie(w, r, s)
-	}
 }
 
 // backupCodesID is the API's id of each set of backup codes.

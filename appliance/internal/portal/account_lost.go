@@ -100,13 +100,7 @@ func (p *myAccount) suspendLostDevice(w http.ResponseWriter, r *http.Request, c 
 	ids := append([]string{c.form.Get("id")}, c.listTickedNumbers()...)
 	theft := wire.AccountSuspension{Suspended: true, Stolen: true, Credentials: ids}
 
-	var err error
-	if c.account.Sessions == nil { // below feature level 6
-		err = p.suspendEach(r, c.Account, ids)
-	} else {
-		_, err = p.Cluster.PutSuspension(web.Once(r), c.Account, theft)
-	}
-	if err != nil {
+	if _, err := p.Cluster.PutSuspension(web.Once(r), c.Account, theft); err != nil {
 		said, _ := p.logAndExplainError("suspending a lost device", err)
 		p.redirectHome(w, r, said)
 		return
@@ -116,7 +110,7 @@ func (p *myAccount) suspendLostDevice(w http.ResponseWriter, r *http.Request, c 
 	if findCredential(c.account, ids[0]).Kind == wire.KindAuthenticator {
 		done = "account.done.lost-app"
 	}
-	said := p.finishLossReport(w, r, c, infoFlash(done))
+	said := p.adviseAfterLossReport(r, c, infoFlash(done))
 	if p.logout.endSessions(w, r) {
 		p.redirectHome(w, r, said)
 	}
@@ -134,9 +128,9 @@ func (p *myAccount) markDeviceLost(w http.ResponseWriter, r *http.Request, c acc
 	said := infoFlash("account.done.lost")
 	if err := p.suspendEach(r, c.Account, c.listTickedNumbers()); err != nil {
 		p.Log.Error("suspending the number of a lost device", "account", c.Name, "error", err)
-		said.Bad = true // finishLossReport says that it still works
+		said.Bad = true // adviseAfterLossReport says that it still works
 	}
-	p.redirectHome(w, r, p.finishLossReport(w, r, c, said))
+	p.redirectHome(w, r, p.adviseAfterLossReport(r, c, said))
 }
 
 func (p *myAccount) suspendEach(r *http.Request, account string, ids []string) (failures error) {
@@ -147,16 +141,10 @@ func (p *myAccount) suspendEach(r *http.Request, account string, ids []string) (
 	return failures
 }
 
-// finishLossReport makes sure that a report has ended what its page promised, and adds what is left to do to said.
-func (p *myAccount) finishLossReport(w http.ResponseWriter, r *http.Request, c accountChange, said flash) flash {
+// adviseAfterLossReport adds to said what the report has ended, and what is left to do.
+func (p *myAccount) adviseAfterLossReport(r *http.Request, c accountChange, said flash) flash {
 	a := p.rereadAccount(r, c.account)
-	if err := p.endWhatOlderClustersLeave(w, r, c.session, a); err != nil {
-		p.Log.Error("ending the sessions of a lost device", "account", c.Name, "error", err)
-		said = said.followedBy("account.lost.sessions-stay")
-		said.Bad = true
-	} else if a.Sessions != nil { // feature level 6
-		said = said.followedBy("account.sessions.others-ended")
-	}
+	said = said.followedBy("account.sessions.others-ended")
 	if hasCredentialOfKind(c.account, wire.KindAppPassword) && !said.Bad {
 		said = said.followedBy("account.lost.app-passwords")
 	}
@@ -169,21 +157,6 @@ func (p *myAccount) finishLossReport(w http.ResponseWriter, r *http.Request, c a
 		said = said.followedBy("account.lost.next")
 	}
 	return said.withOpenApplications(a)
-}
-
-// endWhatOlderClustersLeave ends the trusted browsers, app passwords and other browsers' sessions that an account still
-// has after the report of a loss. From feature level 8 on, there are none.
-func (p *myAccount) endWhatOlderClustersLeave(w http.ResponseWriter, r *http.Request, own session, a *wire.Account) error {
-	err := p.removeCredentialsOfKinds(r.Context(), a, wire.KindBrowser, wire.KindAppPassword)
-
-	d, _ := p.detours.readDetour(w, r)
-	waiting := a.FindSession(p.findKeyID(w, r, d.Proof.Key, d.Proof.Key.TokenKind))
-	for _, s := range p.listSessions(w, r, own, a) {
-		if !s.IsHere && (waiting == nil || s.ID != waiting.ID) {
-			err = errors.Join(err, p.endClusterSession(r.Context(), own.Account, s.ID))
-		}
-	}
-	return err
 }
 
 func hasCredentialOfKind(a *wire.Account, kind string) bool {

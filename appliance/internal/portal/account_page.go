@@ -49,8 +49,7 @@ type accountOffers struct{ Passkeys, Devices, Apps, Phones, BackupCodes, AppPass
 // HasAny reports whether the person can add anything.
 func (o accountOffers) HasAny() bool { return o != accountOffers{} }
 
-// offersFor returns what the policy lets an account add. Below feature level 5, the cluster doesn't say,
-// so everything is offered.
+// offersFor returns what the policy lets an account add.
 func (t tenantPolicy) offersFor(a *wire.Account, offersDevices bool) accountOffers {
 	if a.Protection.KeysOnly {
 		return accountOffers{Passkeys: t.Passkeys.Offered}
@@ -60,10 +59,10 @@ func (t tenantPolicy) offersFor(a *wire.Account, offersDevices bool) accountOffe
 	return accountOffers{
 		Passkeys:     t.Passkeys.Offered,
 		Devices:      offersDevices,
-		Apps:         t.offersAuthenticators(),
-		Phones:       (takesCodes || a.Protection.Mode != wire.ProtectionOff) && (t.Offers.Phones || !t.StatesOffers),
+		Apps:         t.Offers.Authenticators,
+		Phones:       (takesCodes || a.Protection.Mode != wire.ProtectionOff) && t.Offers.Phones,
 		BackupCodes:  takesCodes,
-		AppPasswords: takesCodes && (t.Offers.AppPasswords || !t.StatesOffers),
+		AppPasswords: takesCodes && t.Offers.AppPasswords,
 	}
 }
 
@@ -86,7 +85,7 @@ func arrangeCredentials(all []naming.Credential, isKeysOnly bool) (rows []naming
 }
 
 func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
-	policy, _ := p.fetchTenantPolicy(r) // without it, the forms report what is wrong
+	policy, _ := p.fetchTenantPolicy(r) // without it, the page offers less
 	offers := policy.offersFor(a, p.deviceSetup.isDeviceAppOffered(r))
 
 	var outlook access.Outlook

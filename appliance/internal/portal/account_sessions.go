@@ -1,10 +1,7 @@
 package portal
 
 import (
-	"context"
-	"errors"
 	"net/http"
-	"slices"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/naming"
@@ -45,9 +42,6 @@ func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request,
 		if hasCredentialOfKind(a, wire.KindAppPassword) {
 			signedOut = signedOut.followedBy("account.sessions.app-passwords-stay")
 		}
-		if a, err = p.Cluster.GetAccount(r.Context(), a.Account); err == nil {
-			err = p.removeCredentialsOfKinds(r.Context(), a, wire.KindBrowser) // a cluster below level 7 has left them
-		}
 	}
 
 	switch {
@@ -59,18 +53,4 @@ func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request,
 	case p.logout.endSessions(w, r):
 		p.redirectHome(w, r, signedOut)
 	}
-}
-
-// removeCredentialsOfKinds removes an account's trusted browsers or app passwords. It leaves those of a keys-only
-// account, which sign nobody in.
-func (p *myAccount) removeCredentialsOfKinds(ctx context.Context, a *wire.Account, kinds ...string) (failures error) {
-	for _, k := range a.Credentials {
-		if !slices.Contains(kinds, k.Kind) || a.Protection.KeysOnly {
-			continue
-		}
-		if _, err := p.Cluster.RemoveCredential(ctx, a.Account, k.ID, wire.Removal{}); problemName(err) != "not-found" {
-			failures = errors.Join(failures, err)
-		}
-	}
-	return failures
 }

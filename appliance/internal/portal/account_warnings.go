@@ -13,11 +13,10 @@ const doDismissWarnings = "dismiss-warnings"
 type openWarnings struct {
 	List       []wire.Warning // newest first
 	OlderSince time.Time      // of the first open warning, if the cluster no longer has its details
-	Version    string         // empty if the cluster can't dismiss warnings
+	Version    string         // names them in a dismissal
 }
 
-// findOpenWarnings returns the warnings that neither a password change nor a dismissal has followed, or nil. It
-// includes those without details only if the user can dismiss them.
+// findOpenWarnings returns the warnings that neither a password change nor a dismissal has followed, or nil.
 func findOpenWarnings(a *wire.Account) *openWarnings {
 	open := &openWarnings{Version: a.WarningsVersion}
 	for _, warning := range a.Warnings {
@@ -27,7 +26,7 @@ func findOpenWarnings(a *wire.Account) *openWarnings {
 	}
 
 	isFirstListed := len(open.List) > 0 && !open.List[len(open.List)-1].At.After(a.WarnedSince)
-	if open.Version != "" && !isFirstListed {
+	if !isFirstListed {
 		open.OlderSince = a.WarnedSince
 	}
 

@@ -37,9 +37,9 @@
 // # What never changes
 //
 // During an upgrade, portals of two releases serve one browser. So routes, cookie names, the purposes of seals, sealed
-// field names, the names of pages and of steps' purposes, and the input of digestStep stay. An older portal drops unknown
-// fields when it seals a value again, so a new field must never restrict anything. portal_sealed_test.go has the list of
-// sealed types.
+// field names, the names of pages and of steps' purposes, and the input of digestStep stay. The previous release
+// drops unknown fields when it seals a value again, so a new field must never restrict anything. A field can go once the
+// previous release doesn't read it. portal_sealed_test.go has the list of sealed types.
 //
 // It may import the groups people and base, and reaches the cluster only through its API.
 package portal

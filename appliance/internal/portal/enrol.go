@@ -292,18 +292,16 @@ func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e
 	var key keyRef
 	begin := describeSignIn(r)
 	begin.Purpose, begin.Device.Kind = wire.PurposeChange, push.CodelessKind
-	if a.Sessions != nil { // older nodes may not know the field
-		begin.Service = nameOwnService()
-	}
+	begin.Service = nameOwnService()
 	wish := firstProofWish
 	wish.password = e.Person.Password
 	begin.Session, key = p.sessions.requestSessions(w, r, a, wish)
-	in, _, err := p.secondFactor.beginSignIn(r, e.Account, begin)
+	in, _, err := p.secondFactor.signIns.Begin(r.Context(), e.Account, begin)
 	if err == nil {
 		q.SignIn, q.Credential = in.ID, e.Credential
 		if answer, err = p.Cluster.Verify(r.Context(), e.Account, q); err == nil && answer.Outcome == wire.Accepted {
 			p.Log.Info("enrolled", "account", e.Login, "credential", e.Credential, "entry", answer.Entry, "address", clientAddress(r))
-			return p.addKeyToProof(w, r, proofOfAnswer(answer, in.ID, ""), key), flash{}
+			return p.addKeyToProof(w, r, proofOfAnswer(answer, in.ID), key), flash{}
 		}
 		_ = p.Cluster.CancelSignIn(r.Context(), e.Account, in.ID) // otherwise it expires
 	}

@@ -51,8 +51,8 @@ func (p *deviceSetup) addDeviceAppRoutes() {
 
 // isDeviceAppOffered reports whether the policy allows the device app. It is false if the cluster doesn't answer.
 func (p *deviceSetup) isDeviceAppOffered(r *http.Request) bool {
-	offer, _ := p.app.FetchOffer(r.Context())
-	return offer.IsAllowed
+	isAllowed, _ := p.app.IsAllowed(r.Context())
+	return isAllowed
 }
 
 // isComingFromApp reports whether the app has sent the person here, to sign in and come back.
@@ -107,7 +107,7 @@ type deviceSetupPage struct {
 	Account      string
 	LastAddition time.Time // of a device, before this one
 	Until        time.Time
-	Provers      []string `json:",omitzero"` // the credentials that may have authorised the addition
+	Provers      []string `json:",omitzero"` // has the credential that has authorised the addition
 }
 
 // showDeviceSetup leads to the app: at once if it is to be set up in this browser, or else by a QR code.

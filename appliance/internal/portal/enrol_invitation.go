@@ -47,7 +47,9 @@ func (p *enrolmentFlow) addInvitationRoutes() {
 func (p *enrolmentFlow) fetchInvitationOffer(r *http.Request) invitationOffer {
 	policy, _ := p.fetchTenantPolicy(r)
 	keys := policy.Passkeys
-	offer := invitationOffer{Device: !keys.Required && p.deviceSetup.isDeviceAppOffered(r), App: policy.offersAuthenticators(), Astray: keys.Astray}
+	offer := invitationOffer{
+		Device: !keys.Required && p.deviceSetup.isDeviceAppOffered(r), App: policy.Offers.Authenticators, Astray: keys.Astray,
+	}
 	offer.PasskeyLater = keys.Offered && !p.PasskeyIsEnough && (offer.App || offer.Device)
 	offer.Passkey = keys.Offered && !offer.PasskeyLater
 	offer.App = offer.App || !offer.Passkey && !offer.Device
@@ -113,11 +115,8 @@ func (p *enrolmentFlow) checkInvitation(r *http.Request, l letters.Link) invitat
 	return state
 }
 
-// readInvitationState returns the state of an invitation. It is zero if the cluster doesn't answer, or can't tell.
+// readInvitationState returns the state of an invitation. It is zero if the cluster doesn't answer.
 func (p *enrolmentFlow) readInvitationState(r *http.Request, l letters.Link) (state invitationState) {
-	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers {
-		return state
-	}
 	a, err := p.Cluster.GetAccount(r.Context(), l.Account)
 	if name := problemName(err); err != nil {
 		return invitationState{IsOver: name == "not-found" || name == "invalid"}

@@ -40,7 +40,7 @@ var (
 // c says whose passkey it is, and what allows it.
 func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation) error {
 	l, isInvited := letters.ParseLink(c.Link)
-	in, _, err := p.secondFactor.beginSignIn(r, c.Account, wire.NewSignIn{
+	in, _, err := p.secondFactor.signIns.Begin(r.Context(), c.Account, wire.NewSignIn{
 		Purpose: wire.PurposeChange, Device: &wire.Device{Kind: push.CodelessKind},
 		Passkey: &wire.PasskeyRequest{Invitation: p.readInvitationToken(l)},
 	})

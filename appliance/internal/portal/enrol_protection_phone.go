@@ -77,7 +77,7 @@ func (p *protection) addFirstPhone(w http.ResponseWriter, r *http.Request, f fir
 		return
 	}
 	number := normalisePhoneNumber(r.PostForm.Get("number"))
-	phone := &wire.Phone{Number: wire.NewSecret(number), Channel: r.PostForm.Get("channel"), Language: p.languageOfCode(r)}
+	phone := &wire.Phone{Number: wire.NewSecret(number), Channel: r.PostForm.Get("channel"), Language: p.languageOf(r).Tag}
 	answer, err := p.Cluster.AddCredential(client.WithStepUp(web.Once(r), f.StepUp), f.Account, wire.NewCredential{Phone: phone})
 	if err == nil && answer.Issued != nil {
 		f.Phone = answer.Issued.Credential

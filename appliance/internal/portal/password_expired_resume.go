@@ -54,7 +54,7 @@ func (p *expiredPasswords) newStepAfterRenewal(renewal passwordRenewal, person d
 }
 
 // reportNewPasswordAndKeepSession is reportNewPassword, but spares the session that the renewal's proof has opened.
-// Below feature level 7 the cluster refuses that, and all sessions end.
+// If the cluster refuses that, all sessions end.
 func (p *expiredPasswords) reportNewPasswordAndKeepSession(
 	ctx context.Context, renewal passwordRenewal, mark directory.PasswordMark,
 ) (isKept bool) {

@@ -24,13 +24,12 @@ func newSite(c Config) *site {
 		hasAccountPage:      c.Directory != nil,
 		offersPasswordReset: c.PasswordReset != nil,
 		offersNewPassword:   c.ChangeExpiredPasswords,
-		hasKeyInModule:      func() bool { return c.OIDC != nil && c.OIDC.Keys.IsInModule() },
 		chooseLanguage:      c.chooseLanguage,
 	}
 }
 
 // newGuard returns the guard for the portal's seals, cookies and forms.
-// It keeps the keys and cookie names of release 1.6, so that sessions and trusted browsers survive an upgrade.
+// Its keys and cookie names never change, so that sessions and trusted browsers survive an upgrade.
 func newGuard(c Config, isHTTPS bool) *guard.Guard {
 	return guard.New(guard.Config{
 		Site: "portal", CookiePrefix: "strongroom-", Secret: c.Secret, IsHTTPS: isHTTPS, TakesCrossSitePosts: true,

@@ -76,6 +76,7 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 
 			var written any
 			convertByJSON(t, value, &written)
+			deleteUnreadFields(recorded, name)
 			if diff := cmp.Diff(recorded, written); diff != "" {
 				t.Errorf("%s changes when it is read and sealed again (-recorded +today):\n%s", name, diff)
 			}
@@ -87,6 +88,21 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 // An entry has the record's name and the fields' paths, such as "kept-page": {"Said.Field"}.
 var displayOnlyFields = map[string][]string{}
 
+// unreadFields are sealed by the last release, but it doesn't depend on their values, so this one leaves them out.
+// An entry has the record's name and the fields' paths.
+var unreadFields = map[string][]string{
+	"authorisation-code": {"Record"},
+	"session":            {"Generation", "By", "Reset"},
+	"sso-session":        {"Record"},
+	"step-page":          {"Backup"},
+}
+
+func deleteUnreadFields(recorded any, name string) {
+	for _, path := range unreadFields[name] {
+		deleteField(recorded, path)
+	}
+}
+
 // deleteField deletes a field from decoded JSON. The path has dots between its names.
 func deleteField(value any, path string) {
 	object, _ := value.(map[string]any)
@@ -97,7 +113,7 @@ func deleteField(value any, path string) {
 	delete(object, path)
 }
 
-// An older portal drops an unknown field when it seals a value again. So a new field must never restrict anything.
+// The last release drops an unknown field when it seals a value again. So a new field must never restrict anything.
 func TestSealedJSONIsWrittenAsByTheLastRelease(t *testing.T) {
 	for name, example := range sealedTypes {
 		var written sealedRecord
@@ -105,7 +121,11 @@ func TestSealedJSONIsWrittenAsByTheLastRelease(t *testing.T) {
 		for _, path := range displayOnlyFields[name] {
 			deleteField(written.Full, path)
 		}
-		if diff := cmp.Diff(readSealedRecord(t, name), written); diff != "" {
+
+		recorded := readSealedRecord(t, name)
+		deleteUnreadFields(recorded.Empty, name)
+		deleteUnreadFields(recorded.Full, name)
+		if diff := cmp.Diff(recorded, written); diff != "" {
 			t.Errorf("%s has other fields (-recorded +today):\n%s", name, diff)
 		}
 	}

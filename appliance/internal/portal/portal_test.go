@@ -21,9 +21,9 @@ func newPortal(t *testing.T, secret string) *Portal {
 	return p
 }
 
-func TestSessionEndsWithWhatOpenedIt(t *testing.T) {
+func TestProofRecordEndsWithItsCredential(t *testing.T) {
 	then := time.Unix(1e9, 0)
-	s := session{Account: "ann", proofRecord: proofRecord{By: map[string]int64{"codes": then.UnixMilli()}}}
+	record := proofRecord{By: map[string]int64{"codes": then.UnixMilli()}}
 	for what, change := range map[string]func(*wire.Account){
 		"":                     func(*wire.Account) {},
 		"account suspended":    func(a *wire.Account) { a.SuspendedAt = then },
@@ -35,8 +35,8 @@ func TestSessionEndsWithWhatOpenedIt(t *testing.T) {
 		"new backup codes":     func(a *wire.Account) { a.Credentials[0].AddedAt = then.Add(time.Hour) },
 	} {
 		a := &wire.Account{Account: "ann", Credentials: []wire.Credential{{ID: "codes", State: wire.StateActive, AddedAt: then}}}
-		if change(a); s.isValidFor(a) != (what == "") {
-			t.Errorf("%q: the session is valid: %v", what, s.isValidFor(a))
+		if change(a); record.isValidFor(a) != (what == "") {
+			t.Errorf("%q: the proof is valid: %v", what, record.isValidFor(a))
 		}
 	}
 }

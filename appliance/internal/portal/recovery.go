@@ -274,7 +274,7 @@ func (p *recoveryFlow) showRecoveryIsOver(w http.ResponseWriter, r *http.Request
 
 func (p *recoveryFlow) sendRecoveryCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	q := wire.CodeRequest{Recovery: pass.Recovery, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
-	q.Language = p.languageOfCode(r)
+	q.Language = p.languageOf(r).Tag
 	answer, err := p.Cluster.SendCode(web.Once(r), pass.Account, q)
 	p.redirectToRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, codeSentText))
 }

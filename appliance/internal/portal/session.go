@@ -33,7 +33,8 @@ type session struct {
 	Until         time.Time
 	StepUp        string `json:"SignIn"` // empty for a trusted browser
 	Proved        time.Time
-	proofRecord
+
+	proofRecord `json:"-"` // refreshSession takes it from the cluster's session
 
 	Key   keyRef `json:",omitzero"`
 	ID    string `json:",omitzero"` // in the cluster
@@ -83,11 +84,8 @@ func (p *sessions) refreshSession(s *session, a *wire.Account) (isValid bool) {
 	if a.Account != s.Account || s.isBorrowed && a.Person != nil && a.Person.ID != s.Person.ID {
 		return false
 	}
-	if s.keyID == "" {
-		return p.trustsSealedProofs(a) && s.isValidFor(a)
-	}
 	held := a.FindSession(s.keyID)
-	if held == nil {
+	if s.keyID == "" || held == nil {
 		return false
 	}
 	k := cmp.Or(findCredential(a, held.Credential), &wire.Credential{})
@@ -98,7 +96,7 @@ func (p *sessions) refreshSession(s *session, a *wire.Account) (isValid bool) {
 
 // takeProof lets a session rest on a new proof, and reports whether it counts. a must be from after that proof.
 func (p *sessions) takeProof(w http.ResponseWriter, r *http.Request, s *session, a *wire.Account, by proof) (isValid bool) {
-	s.proofRecord, s.StepUp, s.Proved = newProofRecord(a, by), by.StepUp, time.Now()
+	s.StepUp, s.Proved = by.StepUp, time.Now()
 	s.Key, s.keyID = by.Key, p.findKeyID(w, r, by.Key, wire.SessionAccount)
 	return p.refreshSession(s, a)
 }

@@ -94,10 +94,9 @@ var ruleMethods = map[string]string{
 	methodBrowser: wire.MethodBrowser, methodDevice: wire.MethodBrowser,
 }
 
-// meetsRules reports whether the rules accept the proof of a session. held is nil below feature level 6, where there
-// are no rules.
+// meetsRules reports whether the rules accept the proof of a session. It is false if held is nil.
 func meetsRules(d access.Decision, a *wire.Account, held *wire.Session) bool {
-	return findRuleAgainstSession(d, a, held) == ""
+	return held != nil && findRuleAgainstSession(d, a, held) == ""
 }
 
 // findRuleAgainstSession names a rule that refuses the proof of a session; empty if none does, or held is nil.
@@ -107,8 +106,7 @@ func findRuleAgainstSession(d access.Decision, a *wire.Account, held *wire.Sessi
 	}
 
 	k := cmp.Or(findCredential(a, held.Credential), &wire.Credential{})
-	// Below feature level 7, a device inherits nothing, and the cluster doesn't count its age.
-	ages := k.Kind == wire.KindBrowser || held.Method == methodDevice && k.Inherited != nil
+	ages := k.Kind == wire.KindBrowser || held.Method == methodDevice
 	if rule := d.FindRuleAgainstAge(k); ages && rule != "" {
 		return rule
 	}

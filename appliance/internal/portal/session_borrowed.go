@@ -14,7 +14,7 @@ const ssoField = "sso"
 // ask for a second factor. It gets no cookie of its own, so it ends with single sign-on.
 func (p *sessions) borrowSSOSession(w http.ResponseWriter, r *http.Request) (_ session, ok bool) {
 	sso, ok := p.ssoSessions.readSSOSession(w, r)
-	if !ok || sso.keyID == "" || sso.Method == wire.Waived || p.Directory == nil {
+	if !ok || sso.Method == wire.Waived || p.Directory == nil {
 		return session{}, false
 	}
 	return session{Account: sso.Account, Person: sso.Person, keyID: sso.keyID, isBorrowed: true}, true

@@ -14,8 +14,7 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
-// keyRef leads to the key of a sign-in, in the browser that has begun it. It is zero below feature level 6, where the cluster holds no
-// sessions, and only what the portal has sealed says who is signed in.
+// keyRef leads to the key of a sign-in, in the browser that has begun it. The zero value leads to none.
 type keyRef struct {
 	Salt      string
 	TokenKind string `json:",omitzero"` // of the key's session that gives tokens; empty: it has none
@@ -25,15 +24,6 @@ type keyRef struct {
 // It outlasts a detour's proof, the authorisation code and its access token.
 const promptMinutes = 15
 
-// trustsSealedProofs reports whether a cookie or a code without a key counts. With the token key in a module none does, whatever a node
-// says about the feature level.
-func (p *site) trustsSealedProofs(a *wire.Account) bool {
-	if a.Sessions == nil && p.hasKeyInModule() {
-		p.Log.Error("a token key in a module needs feature level 6: upgrade all nodes, or use token_keys_file until then")
-	}
-	return a.Sessions == nil && !p.hasKeyInModule()
-}
-
 // findKeyID returns the id of the browser's session key for a kind of session. It is empty for the zero keyRef.
 func (p *site) findKeyID(w http.ResponseWriter, r *http.Request, key keyRef, kind string) string {
 	if key.Salt == "" {
@@ -42,7 +32,8 @@ func (p *site) findKeyID(w http.ResponseWriter, r *http.Request, key keyRef, kin
 	return p.guard.DeriveSessionKey(w, r, key.Salt).ID(kind)
 }
 
-// addKeyToProof completes the proof of a sign-in that has named the key.
+// addKeyToProof completes the proof of a sign-in that has named the key. With the zero keyRef, it changes nothing:
+// a reused proof already has its key.
 func (p *site) addKeyToProof(w http.ResponseWriter, r *http.Request, by proof, key keyRef) proof {
 	if key.Salt == "" {
 		return by
@@ -83,15 +74,10 @@ type sessionWish struct {
 	password  directory.PasswordMark // of the password that was checked; zero if none was
 }
 
-// requestSessions draws the key of a sign-in, and says what its proof is to open. It returns nothing below feature
-// level 6.
+// requestSessions draws the key of a sign-in, and says what its proof is to open.
 func (p *sessions) requestSessions(
 	w http.ResponseWriter, r *http.Request, a *wire.Account, wish sessionWish,
 ) (*wire.NewSession, keyRef) {
-	if a.Sessions == nil {
-		return nil, keyRef{}
-	}
-
 	key, password := keyRef{Salt: rand.Text()}, wish.password
 	q := &wire.NewSession{Key: p.guard.DeriveSessionKey(w, r, key.Salt).PublicKey()}
 	addAccountUse := func(continues string) {

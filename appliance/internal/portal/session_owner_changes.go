@@ -24,7 +24,7 @@ func (p *people) applyDirectoryChanges(
 	switch {
 	case hasLeft && hasRevoked:
 		return lookupErr
-	case hasLeft: // the entry is missing, which ends only sessions; or the cluster is below feature level 8
+	case hasLeft: // the entry is missing, which ends only sessions
 		for _, s := range a.DistinctSessions() {
 			p.tryToEndClusterSession(ctx, a.Account, s.ID)
 		}

@@ -30,27 +30,23 @@ func meetsPasskeyRequired(method string) bool {
 // proof says which second factor has completed a step.
 type proof struct {
 	Method     string
-	Credential string // a node of release 1.6 doesn't name the phone or the device that got a code
-	Generation string // of the credential; empty below feature level 5
+	Credential string
+	Generation string // of the credential
 	StepUp     string `json:"SignIn"` // for the header Step-Up; empty for a trusted browser or device
 	Key        keyRef `json:",omitzero"`
 	Entry      int64  // in the key-usage log
 }
 
-// proofOfAnswer reads an accepted answer. lastChannel is that of the last code that the portal had sent. It counts only below feature
-// level 5, where the cluster doesn't say how a code came.
-func proofOfAnswer(answer *wire.Answer, signIn, lastChannel string) proof {
+// proofOfAnswer reads an accepted answer.
+func proofOfAnswer(answer *wire.Answer, signIn string) proof {
 	by := proof{Method: methodOTP, Credential: answer.Credential, StepUp: signIn, Entry: answer.Entry}.withDetails(answer.Proof)
-	channel := lastChannel
-	if answer.Proof != nil {
-		channel = cmp.Or(answer.Proof.Channel, lastChannel)
-	}
+	isCall := answer.Proof != nil && answer.Proof.Channel == wire.ChannelVoice
 	switch {
 	case answer.Method == wire.MethodPasskey:
 		by.Method = methodPasskey
 	case answer.Method == wire.MethodBackupCode:
 		by.Method = methodBackup
-	case answer.Method == wire.MethodPhone && channel == wire.ChannelVoice:
+	case answer.Method == wire.MethodPhone && isCall:
 		by.Method = methodCall
 	case answer.Method == wire.MethodPhone:
 		by.Method = methodText
@@ -75,22 +71,17 @@ func (by proof) withDetails(said *wire.Proof) proof {
 	return by
 }
 
-// proofRecord is what a form keeps of its proof, to compare it with the account later. Below feature level 6, sessions and
-// authorisation codes do that too.
+// proofRecord is what a form keeps of its proof, to compare it with the account later.
 type proofRecord struct {
 	Generation string
-	// Below feature level 5, only the account's present state can tell whether a proof still counts.
-	By    map[string]int64 // the credentials that may have given the proof, each with the time when it was added
-	Reset time.Time        // of a reset that was under way before the proof
+	By         map[string]int64 // the credential that has given the proof, with the time when it was added
+	Reset      time.Time        // of a reset that was under way before the proof
 }
 
 func newProofRecord(a *wire.Account, by proof) proofRecord {
 	record := proofRecord{Generation: by.Generation, By: map[string]int64{}, Reset: pendingResetTime(a)}
-	for _, k := range a.Credentials {
-		getsCodes := k.State == wire.StateActive && (k.Kind == wire.KindPhone || k.Kind == wire.KindDevice)
-		if k.ID == by.Credential || by.Credential == "" && getsCodes {
-			record.By[k.ID] = k.AddedAt.UnixMilli()
-		}
+	if k := findCredential(a, by.Credential); k != nil {
+		record.By[k.ID] = k.AddedAt.UnixMilli()
 	}
 	return record
 }

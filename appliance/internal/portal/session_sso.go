@@ -2,7 +2,6 @@ package portal
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"net/http"
 	"time"
@@ -28,8 +27,7 @@ type ssoSession struct {
 	Account string
 	Person  personRef
 	Method  string
-	Entry   int64       // of the proof, in the key-usage log
-	Record  proofRecord // counts only without a key
+	Entry   int64 // of the proof, in the key-usage log
 
 	Key   keyRef `json:",omitzero"`
 	keyID string // is computed from the browser's cookies, and never sealed
@@ -49,17 +47,14 @@ func (p *ssoSessions) readSSOSession(w http.ResponseWriter, r *http.Request) (s 
 
 // readSSOSessionToEnd is readSSOSession, but also returns an expired session, whose applications may still be open.
 func (p *ssoSessions) readSSOSessionToEnd(w http.ResponseWriter, r *http.Request) (ssoSession, bool) {
-	if s, ok := p.unsealSSOCookie(w, r, time.Time{}); ok && s.keyID != "" {
-		return s, true
-	}
-	return p.readSSOSession(w, r)
+	return p.unsealSSOCookie(w, r, time.Time{})
 }
 
 func (p *ssoSessions) unsealSSOCookie(w http.ResponseWriter, r *http.Request, asOf time.Time) (s ssoSession, ok bool) {
 	sealed := p.readCookie(r, ssoCookie)
 	ok = sealed != "" && p.OIDC != nil && p.guard.UnsealAt(asOf, p.bindToBrowser(w, r, ssoCookie), sealed, &s)
 	s.keyID = p.findKeyID(w, r, s.Key, wire.SessionSSO)
-	return s, ok
+	return s, ok && s.keyID != ""
 }
 
 func (p *ssoSessions) setSSOCookie(w http.ResponseWriter, r *http.Request, s ssoSession) {
@@ -67,11 +62,9 @@ func (p *ssoSessions) setSSOCookie(w http.ResponseWriter, r *http.Request, s sso
 }
 
 // beginSSOSession gives a new session its id and start time, and revokes the browser's previous one.
-// Otherwise, a copy of that one would survive the next logout. held is nil below feature level 6.
+// Otherwise, a copy of that one would survive the next logout.
 func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s *ssoSession, held *wire.Session) {
-	if s.ID, s.Began = rand.Text(), time.Now(); held != nil {
-		s.ID = held.ID
-	}
+	s.ID, s.Began = held.ID, time.Now()
 	if former, ok := p.readSSOSessionToEnd(w, r); ok && former.ID != s.ID {
 		if err := p.replaceSSOSession(r.Context(), former, *s); err != nil {
 			p.Log.Warn("ending a browser's former session", "error", err)
@@ -80,11 +73,11 @@ func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s 
 }
 
 // replaceSSOSession revokes a browser's former session. If the same user has only signed in again, their applications
-// stay open and keep their tokens, and end with the new session.
+// stay open and keep their tokens, and end with the new session. If that hand-over fails, they end at once.
 func (p *ssoSessions) replaceSSOSession(ctx context.Context, former, next ssoSession) error {
-	if former.keyID != "" && former.Account == next.Account {
+	if former.Account == next.Account {
 		_, err := p.Cluster.ReplaceSession(ctx, former.Account, former.ID, wire.SessionSuccessor{Session: next.ID})
-		if err == nil { // a cluster below feature level 8 refuses it
+		if err == nil {
 			return nil
 		}
 	}
@@ -93,15 +86,5 @@ func (p *ssoSessions) replaceSSOSession(ctx context.Context, former, next ssoSes
 
 // revokeSSOSession ends a session in the cluster, so that no copy of its cookie works.
 func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error {
-	if s.keyID != "" {
-		return p.endClusterSession(ctx, s.Account, s.ID)
-	}
-	ticket, ok := s.newTicket()
-	if !ok {
-		return nil
-	}
-	if _, err := p.spendTicket(ctx, s.Account, ticket); problemName(err) != "not-found" {
-		return err
-	}
-	return nil
+	return p.endClusterSession(ctx, s.Account, s.ID)
 }

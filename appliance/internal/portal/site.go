@@ -36,7 +36,6 @@ type site struct {
 	hasAccountPage      bool         // the first page signs people in
 	offersPasswordReset bool         // pages that ask for a password link to its reset
 	offersNewPassword   bool         // people can change a password that they know
-	hasKeyInModule      func() bool  // the key that signs ID tokens
 	originWarningPeriod atomic.Int64 // the ten minutes in which the log last said that the origin is missing
 	overloadLogMinute   atomic.Int64 // in which it last said that the cluster is overloaded
 	idlePages           sync.Map     // a sync.Pool of templates for each page

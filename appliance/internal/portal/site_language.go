@@ -49,13 +49,5 @@ func (p *site) followDirectoryLanguage(w http.ResponseWriter, r *http.Request, p
 	}
 }
 
-// languageOfCode returns the tag for a code that is sent to a phone. It is empty below feature level 5, where a node may refuse the field.
-func (p *site) languageOfCode(r *http.Request) string {
-	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers { // if the cluster fails, sending the code says so
-		return ""
-	}
-	return p.languageOf(r).Tag
-}
-
 // nameOwnService returns what the log calls the portal's own pages. naming.TranslateService translates it for readers.
 func nameOwnService() string { return texts.English().Text("account.title") }

@@ -13,8 +13,6 @@ import (
 type tenantPolicy struct {
 	Passkeys passkeyPolicy
 	Offers   wire.Offers
-	// StatesOffers is false below feature level 5. Then Offers is empty, and the nodes may refuse the fields of that level.
-	StatesOffers bool
 }
 
 // fetchTenantPolicy returns what the policy lets the portal offer.
@@ -26,15 +24,9 @@ func (p *site) fetchTenantPolicy(r *http.Request) (tenantPolicy, error) {
 	}
 	policy := tenantPolicy{Passkeys: p.interpretPasskeyPolicy(e.Passkeys)}
 	if e.Offers != nil {
-		policy.Offers, policy.StatesOffers = *e.Offers, true
+		policy.Offers = *e.Offers
 	}
 	return policy, nil
-}
-
-// offersAuthenticators reports whether users can enrol an authenticator app.
-// Below feature level 5 the cluster doesn't say, so it is true unless passkeys are required.
-func (t tenantPolicy) offersAuthenticators() bool {
-	return !t.Passkeys.Required && (t.Offers.Authenticators || !t.StatesOffers)
 }
 
 // passkeyPolicy is what the tenant's policy means for this portal. The zero value is a tenant without passkeys.
@@ -42,7 +34,7 @@ type passkeyPolicy struct {
 	Offered  bool
 	Astray   bool // the tenant has passkeys, but not at this portal's origin
 	Required bool
-	Origin   string // for a sign-in to name; empty below feature level 6
+	Origin   string // for a sign-in to name
 }
 
 func (p *site) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
@@ -60,11 +52,7 @@ func (p *site) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolicy 
 		p.Log.Warn("passkeys don't work on this portal: add its origin to passkey_origins with `strongroom policy set`",
 			"origin", origin, "passkey_origins", policy.Origins)
 	}
-	interpreted := passkeyPolicy{Offered: listed, Astray: !listed, Required: policy.Required}
-	if policy.BindsOrigin {
-		interpreted.Origin = origin
-	}
-	return interpreted
+	return passkeyPolicy{Offered: listed, Astray: !listed, Required: policy.Required, Origin: origin}
 }
 
 // origin is the portal's URL as browsers write it.

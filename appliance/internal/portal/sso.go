@@ -226,10 +226,10 @@ func (p *singleSignOn) completeSSOStep(
 		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)
 		return
 	}
-	s := ssoSession{Session: q.Session, Account: q.Account, Person: from.Person, Method: by.Method, Entry: by.Entry, Record: newProofRecord(a, by)}
+	s := ssoSession{Session: q.Session, Account: q.Account, Person: from.Person, Method: by.Method, Entry: by.Entry}
 	s.Key, s.keyID = by.Key, p.findKeyID(w, r, by.Key, wire.SessionSSO)
 	held := a.FindSession(s.keyID)
-	if held == nil && !p.trustsSealedProofs(a) {
+	if s.keyID == "" || held == nil {
 		p.admission.refuse(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
 	}

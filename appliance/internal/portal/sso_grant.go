@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
-	"errors"
 	"net/http"
 	"net/netip"
-	"slices"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -25,10 +23,8 @@ type authorisationCode struct {
 	oidc.Grant
 	Person personRef
 
-	KeyID     string `json:",omitzero"` // of the session; empty below feature level 6
+	KeyID     string `json:",omitzero"` // of the session
 	Signature []byte `json:",omitzero"`
-
-	Record proofRecord `json:",omitzero"` // counts only without a KeyID
 
 	Address  netip.Addr `json:",omitzero"` // of the browser, as access rules know it
 	SeenFrom netip.Addr `json:",omitzero"` // of the browser, for the country in the log
@@ -70,29 +66,22 @@ func (g *authorisationCode) signedPart() wire.TokenGrant {
 func (p *site) signGrant(w http.ResponseWriter, r *http.Request, g authorisationCode, ref keyRef) authorisationCode {
 	g.State, g.Proof, g.Issued = "", rand.Text(), time.Now()
 	g.Address, g.SeenFrom = access.AddressOf(r.Context()), clientAddress(r)
-	if ref.Salt != "" {
-		key := p.guard.DeriveSessionKey(w, r, ref.Salt)
-		g.KeyID = key.ID(g.findSessionKind())
-		g.Signature = ed25519.Sign(key.PrivateKey, new(g.signedPart()).Message())
-	}
+
+	key := p.guard.DeriveSessionKey(w, r, ref.Salt)
+	g.KeyID = key.ID(g.findSessionKind())
+	g.Signature = ed25519.Sign(key.PrivateKey, new(g.signedPart()).Message())
 	return g
 }
 
 // redeemGrant redeems a grant, and returns its signed ID token. No other function issues one.
 // It overwrites the fields of g that only the cluster and the client's settings may decide.
 func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *authorisationCode, verifier string) (idToken string, _ *oidc.Error) {
-	if g.KeyID == "" {
-		if err := p.spendSealedCode(ctx, *g); err != nil {
-			return "", err
-		}
-	}
-
 	request := wire.TokenRequest{Verifier: wire.NewSecret(verifier), Service: p.OIDC.ServiceName(g.Request)}
 	person, err := p.checkGrant(ctx, c, g)
 	if reason := g.rules.ReasonToLog(); reason != "" {
 		who := client.Prompt{Account: g.Account, Service: request.Service, Address: g.SeenFrom.String()}
 		p.Cluster.LogRefusal(ctx, who, reason)
-	} else if g.KeyID != "" && g.isRefusedByRule() {
+	} else if g.isRefusedByRule() {
 		_ = p.presentGrant(ctx, c, g, request) // the cluster refuses it too, and logs that
 	}
 	if err != nil {
@@ -109,11 +98,9 @@ func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *aut
 	if errSigning != nil {
 		return "", p.reportSigningError(errSigning)
 	}
-	if g.KeyID != "" {
-		request.Statement, request.BackChannelLogout = &draft.Statement, c.HasBackChannelLogout()
-		if err := p.presentGrant(ctx, c, g, request); err != nil {
-			return "", err
-		}
+	request.Statement, request.BackChannelLogout = &draft.Statement, c.HasBackChannelLogout()
+	if err := p.presentGrant(ctx, c, g, request); err != nil {
+		return "", err
 	}
 
 	if idToken, errSigning = draft.Sign(g.Grant); errSigning != nil {
@@ -128,26 +115,12 @@ func (p *tokenEndpoints) reportSigningError(err error) *oidc.Error {
 	return &oidc.Error{Code: oidc.Unavailable, Description: "the token can't be signed"}
 }
 
-// isFieldUnknown reports whether a node has refused a field of a token request, because its release lacks that field.
-func isFieldUnknown(err error, field string) bool {
-	problem, isProblem := errors.AsType[*wire.Problem](err)
-	return isProblem && slices.ContainsFunc(problem.Errors, func(e wire.FieldError) bool { return e.Field == field })
-}
-
 // presentGrant has the cluster redeem or confirm a grant. The cluster and the seal must agree on the method: the seal has what a receipt
 // has proved, so neither one node nor the portal's secret can raise it.
 func (p *tokenEndpoints) presentGrant(ctx context.Context, c *oidc.Client, g *authorisationCode, q wire.TokenRequest) *oidc.Error {
 	q.Grant = g.signedPart()
 	ctx = client.WithAddress(ctx, g.SeenFrom.String())
 	answer, err := p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
-	if isFieldUnknown(err, "backchannel_logout") {
-		q.BackChannelLogout = false
-		answer, err = p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
-	}
-	if isFieldUnknown(err, "statement") {
-		q.Statement, q.BackChannelLogout = nil, false
-		answer, err = p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
-	}
 
 	switch name := problemName(err); {
 	case name == "refused-by-rule":
@@ -187,7 +160,7 @@ func (p *tokenEndpoints) checkGrant(ctx context.Context, c *oidc.Client, g *auth
 		return person, errClientChanged
 	}
 	var err error
-	if g.KeyID != "" && !c.AskPassword {
+	if !c.AskPassword {
 		name, refusal := c.RecheckSubject(ctx, &g.Request, time.Now())
 		if refusal != nil {
 			return person, refusal
@@ -198,7 +171,7 @@ func (p *tokenEndpoints) checkGrant(ctx context.Context, c *oidc.Client, g *auth
 	if err == nil {
 		person, a, err = p.ssoSessions.checkSignIn(ctx, *g)
 	}
-	if err == nil && g.KeyID != "" && c.AskPassword {
+	if err == nil && c.AskPassword {
 		g.Subject = person.ID
 		err = p.people.confirmAccountOf(ctx, person, g.Account, a)
 	}

@@ -17,23 +17,22 @@ func (s ssoSession) grant(q oidc.Request) authorisationCode {
 	q.Session = s.Session
 	return authorisationCode{
 		Grant:  oidc.Grant{Request: q, Method: s.Method, Entry: s.Entry, At: s.Began},
-		Person: s.Person, KeyID: s.keyID, Record: s.Record,
+		Person: s.Person, KeyID: s.keyID,
 	}
 }
 
 // checkSSOSession returns the person as the directory describes them now.
 func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, *wire.Account, error) {
-	if ticket, ok := s.newTicket(); ok {
-		if err := p.holdTicket(ctx, s.Account, ticket); err != nil {
-			return directory.Person{}, nil, err
-		}
-	}
 	return p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
 }
 
 // checkSignIn compares a grant with the account and the directory. For a client that has checked the password itself,
 // the person has only a Login, and the cluster judges the session when it gets the grant.
 func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ *wire.Account, _ error) {
+	if g.KeyID == "" { // without a session's key, the cluster can't vouch for it
+		return person, nil, errSignInEnded
+	}
+
 	a, err := p.Cluster.GetAccount(ctx, g.Account)
 	if problemName(err) == "not-found" {
 		err = errSignInEnded
@@ -44,11 +43,9 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 
 	switch {
 	case err != nil:
-	case g.KeyID == "" && !(p.trustsSealedProofs(a) && g.Record.isValidFor(a)):
-		err = errSignInEnded
 	case !g.AskPassword:
 		person.Login, err = p.people.checkNamedOwner(ctx, a, g.Person)
-	case g.KeyID != "" && g.Method != wire.Waived && a.FindSession(g.KeyID) == nil,
+	case g.Method != wire.Waived && a.FindSession(g.KeyID) == nil,
 		p.Directory == nil,
 		a.Person != nil && a.Person.ID != g.Person.ID:
 		err = errSignInEnded
@@ -63,7 +60,7 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 
 // mayBePassedOn reports whether a grant is that of a token whose single sign-on session the account no longer lists.
 func (g *authorisationCode) mayBePassedOn(a *wire.Account) bool {
-	return g.isRedeemed && g.KeyID != "" && g.findSessionKind() == wire.SessionSSO && a.FindSession(g.KeyID) == nil
+	return g.isRedeemed && g.findSessionKind() == wire.SessionSSO && a.FindSession(g.KeyID) == nil
 }
 
 // addReplacedSession adds the session that has earned a token to the account, if a later sign-in has taken the token
@@ -115,7 +112,7 @@ func (p *accessRules) checkGrant(ctx context.Context, g *authorisationCode, pers
 	case err != nil:
 		p.Log.Error("applying the access rules", "error", err)
 		return &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
-	case g.Method == wire.Waived && (g.KeyID == "" || !p.findApplication(g.Client).CanWaive):
+	case g.Method == wire.Waived && !p.findApplication(g.Client).CanWaive:
 		return errClientChanged
 	case g.rules.Cause != access.NotRefused || g.isRefusedByRule():
 		return g.explainRefusal()

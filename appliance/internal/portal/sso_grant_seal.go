@@ -11,7 +11,7 @@ import (
 )
 
 // Other people's software carries codes and tokens, and some servers take only 2,048 bytes of query. So a grant is
-// sealed with only what its next reader needs. That reader may be a portal of release 1.10.0.
+// sealed with only what its next reader needs. That reader may be a portal of the previous release.
 
 // emptyJSONValues are the encodings of the zero values in a grant.
 var emptyJSONValues = []string{`""`, `0`, `false`, `null`, `{}`, `"0001-01-01T00:00:00Z"`}
@@ -36,11 +36,8 @@ func shortenTime(t time.Time) time.Time { return t.UTC().Truncate(time.Milliseco
 func (g authorisationCode) trimForCode() authorisationCode {
 	g.FormPost, g.Fresh, g.DemandsFactor, g.UILocales = false, false, false, ""
 	g.Wishes = oidc.Wishes{Scope: g.Scope, TokenClaims: g.TokenClaims, UserinfoClaims: g.UserinfoClaims}
-	if g.KeyID == "" {
-		return g
-	}
 
-	g.Record, g.Entry = proofRecord{}, 0 // the cluster's session has them
+	g.Entry = 0 // the cluster's session has it
 	g.Issued, g.At, g.Session.Began = shortenTime(g.Issued), shortenTime(g.At), shortenTime(g.Session.Began)
 	if g.AskPassword { // the directory names the user, and Session has the password's mark
 		g.Subject, g.Name = "", ""

@@ -202,15 +202,6 @@ func (p *promptFlow) completePrompt(
 		return
 	}
 	g := authorisationCode{Grant: oidc.Grant{Request: q, Method: by.Method, Entry: by.Entry, At: now}, Person: s.Person}
-	if by.Key == (keyRef{}) {
-		a, err := p.Cluster.GetAccount(r.Context(), q.Account)
-		if err != nil {
-			p.Log.Error("reading an account", "error", err)
-			p.requests.returnErrorToClient(w, r, q, errClusterIsAway)
-			return
-		}
-		g.Record = newProofRecord(a, by)
-	}
 	switch {
 	case !q.Allows(by.Method) || !p.OIDC.ListsRedirect(q):
 		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)

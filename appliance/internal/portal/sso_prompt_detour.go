@@ -68,5 +68,5 @@ func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 	if err == nil && !p.rules.takesDetourProof(r, d, a) {
 		return false
 	}
-	return err == nil && d.Record.isValidFor(a) && (d.Proof.Key.TokenKind == findTokenKind(d.Request) || p.trustsSealedProofs(a))
+	return err == nil && d.Record.isValidFor(a) && d.Proof.Key.TokenKind == findTokenKind(d.Request)
 }

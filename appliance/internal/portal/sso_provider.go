@@ -115,7 +115,7 @@ func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (
 
 	answer := p.newTokenResponse(g, p.OIDC.LifeOfTokens(g.Grant, time.Now()))
 	answer["id_token"] = token
-	if g.canRefresh(c) {
+	if c.RefreshTokens {
 		answer["refresh_token"] = p.newRefreshToken(c, g)
 	}
 	return answer, nil

@@ -23,10 +23,6 @@ var (
 	}
 )
 
-// canRefresh reports whether a grant gets a refresh token. Below feature level 6, the cluster has no session with which
-// that would end.
-func (g *authorisationCode) canRefresh(c *oidc.Client) bool { return c.RefreshTokens && g.KeyID != "" }
-
 // findSessionEnd returns when the session of a grant expires. A user in the enrolment grace period has only the short
 // session of their prompt.
 func (p *tokenEndpoints) findSessionEnd(g authorisationCode) time.Time {
@@ -51,7 +47,7 @@ func (p *tokenEndpoints) refreshAccessToken(r *http.Request, c *oidc.Client) (ma
 	}
 
 	var g authorisationCode
-	if !p.unseal(refreshTokenPurpose(c), token, &g) || !g.canRefresh(c) {
+	if !p.unseal(refreshTokenPurpose(c), token, &g) || !c.RefreshTokens {
 		return nil, errRefreshTokenUnknown
 	}
 	if err := g.NarrowScope(scope); err != nil {

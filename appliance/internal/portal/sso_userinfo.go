@@ -120,7 +120,7 @@ func (p *tokenEndpoints) describeBearer(r *http.Request, c *oidc.Client, g autho
 // isTooOldForTokens reports whether every honest token of a grant has expired. It goes by the signed time, because
 // whoever has the portal's secret can seal a later end. With refresh tokens, the cluster's session is the limit.
 func (g *authorisationCode) isTooOldForTokens(c *oidc.Client) bool {
-	return !g.canRefresh(c) && time.Since(g.Issued) > oidc.CodeLife+max(c.TokenLife, oidc.DefaultTokenLife)
+	return !c.RefreshTokens && time.Since(g.Issued) > oidc.CodeLife+max(c.TokenLife, oidc.DefaultTokenLife)
 }
 
 // checkRedeemedGrant returns the user of an access token or a refresh token, or says why its grant no longer counts.
@@ -134,8 +134,6 @@ func (p *tokenEndpoints) checkRedeemedGrant(
 		return person, err
 	case g.isTooOldForTokens(c):
 		return person, errAccessHasEnded
-	case g.KeyID == "":
-		return person, p.checkSealedAccessToken(ctx, *g)
 	}
 	return person, p.presentGrant(ctx, c, g, wire.TokenRequest{Confirm: true})
 }

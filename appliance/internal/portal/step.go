@@ -99,7 +99,7 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 		p.showStep(w, r, s, errorFlash("step.only-passkey"), http.StatusBadRequest)
 		return
 	} else if !ok {
-		p.showStep(w, r, s, explainMalformedCode(findWayOfForm(r, s)), http.StatusBadRequest)
+		p.showStep(w, r, s, explainMalformedCode(findWayOfForm(r)), http.StatusBadRequest)
 		return
 	}
 	if s.Change { // the cluster takes codes for a change under every policy, and the account may have changed since the step began
@@ -122,7 +122,7 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 		p.showStepFailure(w, r, s, answer, err)
 		return
 	}
-	p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, s.Channel))
+	p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn))
 }
 
 // completeStep passes a verified second factor to the step's purpose.
@@ -181,7 +181,7 @@ func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s
 	case s.Channel != "" && r.URL.Path == "/step/send":
 		p.showStep(w, r, s, explainCodeRefusal(answer, waySent).followedBy("code.last-may-work"), http.StatusBadRequest)
 	default:
-		p.showStep(w, r, s, explainCodeRefusal(answer, findWayOfForm(r, s)), http.StatusBadRequest)
+		p.showStep(w, r, s, explainCodeRefusal(answer, findWayOfForm(r)), http.StatusBadRequest)
 	}
 }
 
@@ -191,7 +191,7 @@ func (p *secondFactor) sendCode(w http.ResponseWriter, r *http.Request, s step) 
 		p.showStep(w, r, s, errorFlash("code.not-offered"), http.StatusBadRequest)
 		return
 	}
-	q.Language = p.languageOfCode(r)
+	q.Language = p.languageOf(r).Tag
 	answer, err := p.Cluster.SendCode(web.Once(r), s.Account, q)
 	if err != nil || answer.Outcome != wire.Sent {
 		p.showStepFailure(w, r, s, answer, err)

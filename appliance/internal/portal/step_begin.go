@@ -3,10 +3,8 @@ package portal
 import (
 	"encoding/base64"
 	"net/http"
-	"slices"
 	"time"
 
-	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/portal/push"
 )
@@ -61,10 +59,8 @@ func (p *secondFactor) chooseSignIn(
 	w http.ResponseWriter, r *http.Request, s *step, a *wire.Account, policy tenantPolicy,
 ) (q wire.NewSignIn, ok bool) {
 	q = describeSignIn(r)
-	if policy.StatesOffers {
-		q.Service = s.nameService()
-	}
-	if policy.StatesOffers && !policy.Offers.TrustedBrowsers { // so the page doesn't offer to trust one
+	q.Service = s.nameService()
+	if !policy.Offers.TrustedBrowsers { // so the page doesn't offer to trust one
 		s.Fresh = true
 	}
 
@@ -118,7 +114,7 @@ func (p *secondFactor) resumeOrBeginSignIn(
 	if p.ReceiptsFor != "" { // a lying node could have answered with an account whose passkey it has
 		name = s.Account
 	}
-	in, attempt, err := p.beginSignIn(r, name, q)
+	in, attempt, err := p.signIns.Begin(r.Context(), name, q)
 	if err == nil && in.State != wire.SignInTrusted {
 		s.Attempt, s.Until = attempt, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
 		p.openSignIns.rememberSignIn(w, r, *s)
@@ -167,20 +163,4 @@ func describeSignIn(r *http.Request) wire.NewSignIn {
 		q.Address = at.String()
 	}
 	return q
-}
-
-// beginSignIn makes room if the account has too many open sign-ins, as the cluster does from feature level 5 on. Otherwise, some closed
-// windows would lock its owner out.
-func (p *secondFactor) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
-	in, attempt, err := p.signIns.Begin(r.Context(), account, q)
-	if problemName(err) != "limit" {
-		return in, attempt, err
-	}
-	a, unread := p.Cluster.GetAccount(r.Context(), account)
-	if unread != nil || len(a.SignIns) == 0 {
-		return in, attempt, err
-	}
-	oldest := slices.MinFunc(a.SignIns, func(x, y wire.SignIn) int { return x.BegunAt.Compare(y.BegunAt) })
-	_ = p.Cluster.CancelSignIn(r.Context(), account, oldest.ID) // the next call tells
-	return p.signIns.Begin(r.Context(), account, q)
 }

@@ -54,9 +54,6 @@ func (o offeredMethods) isEmpty() bool {
 // offerMethods keeps those of a sign-in's methods that the step allows.
 func (s step) offerMethods(a *wire.Account, in *wire.SignIn) offeredMethods {
 	methods, asked := in.Methods, in.Devices && !client.AsksNoDevice(in)
-	if methods == nil { // a node of release 1.6 doesn't say
-		methods = []string{wire.MethodOTP, wire.MethodBackupCode}
-	}
 	takesOTP := slices.Contains(methods, wire.MethodOTP) && s.isMethodAllowed(methodOTP)
 	o := offeredMethods{
 		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices,

@@ -13,8 +13,8 @@ import (
 // stepPage is the state of the page that asks for a second factor.
 type stepPage struct {
 	step
-	Trust, Backup, Coding bool   // as they were in the form
-	Way                   string `json:",omitzero"` // the way that the user has tried; empty: none
+	Trust, Coding bool   // as they were in the form
+	Way           string `json:",omitzero"` // the way that the user has tried; empty: none
 
 	// drawStep sets these.
 	Ways         []string `json:"-"`
@@ -30,9 +30,9 @@ var stepFinishedPage = notePage("note.step-finished")
 
 func (p *secondFactor) showStep(w http.ResponseWriter, r *http.Request, s step, said flash, status int) {
 	page := stepPage{
-		step: s, Trust: r.PostForm.Get("trust") != "", Backup: r.PostForm.Get("backup") != "",
+		step: s, Trust: r.PostForm.Get("trust") != "",
 		Coding: r.URL.Path == "/step/code" || r.URL.Path == "/step/send",
-		Way:    findWayOfForm(r, s),
+		Way:    findWayOfForm(r),
 	}
 	p.drawStep(w, r, page, view{Said: said, Status: status})
 }

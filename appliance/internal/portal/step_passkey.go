@@ -8,7 +8,6 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
-	"strongroom.internal/appliance/internal/people/guard"
 )
 
 // needsPasskey reports whether the policy requires a passkey, and the account has one.
@@ -125,9 +124,9 @@ func (p *secondFactor) handlePasskeyForm(w http.ResponseWriter, r *http.Request,
 	}
 	answer, err := checker.Verify(r.Context(), s.Attempt, wire.Verification{Passkey: response})
 	switch {
-	case err == nil && answer.Outcome == wire.Accepted && guard.IsAnswerFrom(p.origin(), response):
-		p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, ""))
-	case err == nil && (answer.Outcome == wire.Wrong || answer.Outcome == wire.Accepted):
+	case err == nil && answer.Outcome == wire.Accepted:
+		p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn))
+	case err == nil && answer.Outcome == wire.Wrong:
 		p.showStep(w, r, s, errorFlash("passkey.refused"), http.StatusBadRequest)
 	case problemName(err) == "policy":
 		p.showStep(w, r, s, p.admission.explainRefusalByPolicy(r, s.stepRequest), http.StatusBadRequest)

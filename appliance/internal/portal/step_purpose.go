@@ -91,8 +91,8 @@ func (all purposes) leave(w http.ResponseWriter, r *http.Request, q stepRequest)
 	all[q.For].onLeft(w, r, q)
 }
 
-// terms are all that a step knows about its purpose. They are derived in each request, and never sealed: an older
-// portal drops unknown fields when it seals a step again, and so would drop a check.
+// terms are all that a step knows about its purpose. They are derived in each request, and never sealed: a portal
+// of the previous release drops unknown fields when it seals a step again, and so would drop a check.
 type terms struct {
 	client        string // the id of the application whose access rules apply; empty: the portal's own pages
 	loggedAs      string // the service for which a refusal is logged; default: that of the step

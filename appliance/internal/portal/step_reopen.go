@@ -55,7 +55,7 @@ func (p *secondFactor) wasOnlyEvicted(r *http.Request, s step) bool {
 }
 
 // digestGenerations returns a digest that changes whenever an account's proofs are revoked.
-// It is empty below feature level 5.
+// It is empty if none of its factors works.
 func digestGenerations(a *wire.Account) string {
 	var generations string
 	for _, k := range a.Credentials {

@@ -18,7 +18,7 @@ const (
 )
 
 // findWayOfForm returns the way whose form the request has; empty for any other request.
-func findWayOfForm(r *http.Request, s step) string {
+func findWayOfForm(r *http.Request) string {
 	switch {
 	case r.URL.Path == "/step/passkey":
 		return wayPasskey
@@ -28,9 +28,7 @@ func findWayOfForm(r *http.Request, s step) string {
 		return ""
 	case r.PostForm.Has("backup") && r.PostForm.Get("code") == "":
 		return wayBackup
-	case r.PostForm.Get("way") == wayCode:
-		return wayCode
-	case r.PostForm.Get("way") == waySent, s.Channel != "":
+	case r.PostForm.Get("way") == waySent:
 		return waySent
 	}
 	return wayCode
@@ -68,15 +66,9 @@ func (page stepPage) hasAskedForCode() bool { return page.Channel != "" || page.
 // IsListed reports whether "Other ways to sign in" has a way. The field for a sent code isn't there before one is asked for.
 func (page stepPage) IsListed(way string) bool { return way != waySent || page.hasAskedForCode() }
 
-// chooseFirstWay returns the way to show if the page names none, as one that an older portal has kept.
+// chooseFirstWay returns the way to show before the user has tried one.
 func (page stepPage) chooseFirstWay() string {
 	switch {
-	case page.Backup && page.HasWay(wayBackup):
-		return wayBackup
-	case page.Channel != "" && page.HasWay(waySent):
-		return waySent
-	case page.Coding && page.HasWay(wayCode):
-		return wayCode
 	case page.Pass && page.Key == nil && page.HasWay(wayBackup): // a pass is for a phone that isn't at hand
 		return wayBackup
 	case len(page.Ways) == 0:

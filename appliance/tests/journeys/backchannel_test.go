@@ -67,9 +67,6 @@ func TestBackChannelLogoutReachesApplications(t *testing.T) {
 	checkExpiryAndNewSignInSendNoLogout(s, live)
 	faulty.AwaitLogout("its repair", atFaulty)
 	checkLogoutToken(s, dead.AwaitLogout("its return", atDead))
-
-	s.Node.UnknownField.Store("backchannel_logout") // sign-ins go on while nodes are of an earlier release
-	live.signIn(s.HireSSOUser("early"))
 }
 
 func TestSuspensionOvertakesAHundredFailingLogouts(t *testing.T) {

@@ -10,20 +10,15 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/tests/rig"
 )
 
 func TestContainment(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{
-		Company: true, Policy: site.AllowRecovery, Level: account.LevelContainment - 1,
-		PortalTables: site.OrdinaryClientTables,
-	})
+	s := site.Start(t, site.Config{Company: true, Policy: site.AllowRecovery, PortalTables: site.OrdinaryClientTables})
 
-	checkLossReportWithoutProof(s, "early")
-	checkRoutineEventsKeepAppPasswords(s) // which raises the level
-	checkLossReportWithoutProof(s, "late")
+	checkRoutineEventsKeepAppPasswords(s)
+	checkLossReportWithoutProof(s)
 	checkLossReportWithProof(s)
 	checkEachConnectorReportsADisabledUser(s)
 	checkSynchronisationReportsANewPassword(s)
@@ -41,12 +36,6 @@ func checkRoutineEventsKeepAppPasswords(s *site.Site) {
 			s.T.Fatalf("the app password or the trusted browser has ended after %s", after)
 		}
 	}
-
-	s.SuspendAccount("rosa")
-	s.ChangeDirectoryPassword("rosa", "An earlier password 6")
-	s.ResumeAccount("rosa")
-	s.Node.RaiseLevel()
-	expectKept("the upgrade")
 
 	s.Directory.Rename("rosa", "away")
 	s.JoinWiFi("rosa", e.appPassword)
@@ -92,7 +81,8 @@ func (e *employee) expectState(id, want string) {
 	}
 }
 
-func checkLossReportWithoutProof(s *site.Site, login string) {
+func checkLossReportWithoutProof(s *site.Site) {
+	const login = "lena"
 	e := hireEmployee(s, login)
 	phone, number := e.addPhoneWithNumber()
 	report := site.Fields{"do": "lost", "id": phone}

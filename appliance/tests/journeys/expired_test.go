@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/tests/rig"
 )
 
@@ -173,19 +172,17 @@ func TestExpiredPasswordOpensNoMoreThanAnOrdinarySignIn(t *testing.T) {
 	home.Browser.ChangeAccount(site.Fields{"do": "add-app"}).RequireName("step")
 }
 
-func TestExpiredPasswordCostsOneMoreCodeInAnOlderCluster(t *testing.T) {
+func TestExpiredPasswordCostsOneMoreCodeIfItsSessionHasEnded(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{
-		PortalKeys: "change_expired_passwords = true", Level: account.LevelNewPasswordMarks - 1,
-	})
+	s := site.StartWithRules(t, site.Config{PortalKeys: "change_expired_passwords = true"})
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	s.Directory.ExpirePassword("ann")
+	form := s.OpenChat("ann").EnterCode(app.NextCode())
 
-	step := s.OpenChat("ann").EnterCode(app.NextCode()).Submit("/password", site.PasswordChange)
-	if sessions := s.ReadAccount("ann").Sessions; len(sessions) != 0 {
-		t.Errorf("the new password leaves %+v", sessions)
-	}
-	step.RequireText("Your password is changed").EnterCode(app.NextCode()).RequireTokens(site.ChatClient)
+	s.RequireDone(s.Frontend.EndSession(t.Context(), "ann", s.ReadAccount("ann").Sessions[0].ID))
+
+	step := form.Submit("/password", site.PasswordChange).RequireName("step").RequireText("Your password is changed")
+	step.EnterCode(app.NextCode()).RequireTokens(site.ChatClient)
 }
 
 func TestWaivedPersonWithAnExpiredPasswordEnrolsAndGetsIn(t *testing.T) {

@@ -165,7 +165,7 @@ func leavePasskeyForDevice(s *site.Site, name string) {
 		s.T.Fatal("the passkey's sign-in outlasts the first factor")
 	}
 
-	// Below feature level 9, such a sign-in is still open.
+	// The app must not list a sign-in that only creates a passkey.
 	_, err := s.Frontend.BeginSignIn(s.T.Context(), name, wire.NewSignIn{
 		Purpose: wire.PurposeChange, Device: &wire.Device{Kind: push.CodelessKind}, Passkey: &wire.PasskeyRequest{},
 	})

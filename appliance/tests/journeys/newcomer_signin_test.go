@@ -27,14 +27,6 @@ func TestNewcomerEndsSignedIn(t *testing.T) {
 	s.NewBrowser().EnterPassword("cara").CreatePasskey(key).Browser.Get("/").UsePasskey(key).RequireName("account")
 }
 
-func TestNewcomerEndsSignedInWhileTheClusterHoldsNoSessions(t *testing.T) {
-	t.Parallel()
-	s := site.Start(t, site.Config{EnrolWithPassword: true, NeedsCode: true, Level: 5})
-
-	qrCode := s.NewBrowser().EnterPassword("ann")
-	qrCode.EnterFirstCode(qrCode.ScanSeed()).Browser.Get("/").RequireName("account")
-}
-
 func TestNewcomerWhoAsksForAnInvitationEndsSignedIn(t *testing.T) {
 	t.Parallel()
 	smtp := rig.StartMailServer(t)

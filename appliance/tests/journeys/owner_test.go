@@ -10,11 +10,9 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-func TestPortalEndsQRCodesAndLostBrowsersBelowLevel7(t *testing.T) {
+func TestLossReportEndsTheTrustInOtherBrowsers(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{People: []string{"ann", "bob"}, Level: account.LevelSessions})
-	addSeveralApps(s, "ann")
-
+	s := site.Start(t, site.Config{People: []string{"bob"}})
 	_, codes := s.EnrolApp(s.Invite("bob"))
 	phone := s.AddDevice("bob", s.StepUp("bob", codes[0]))
 	trusted := s.NewBrowser()

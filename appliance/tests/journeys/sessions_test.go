@@ -157,25 +157,3 @@ func checkStaffEndSessions(d *site.Desk) {
 		s.T.Error("a session outlives the end of all")
 	}
 }
-
-func TestSealedSessionsCountOnlyBelowLevel6(t *testing.T) {
-	t.Parallel()
-	s := site.Start(t, site.Config{Company: true, PortalTables: site.OrdinaryClientTables, Level: account.LevelSessions - 1})
-	u := s.HireSSOUser("carl")
-	myAccount := s.SignInWithCode("carl", u.App.NextCode())
-	myAccount.AddPasskey()
-	code := s.NewBrowser().OpenPrompt("carl").EnterCode(u.App.NextCode()).ReadRedirect().Get("code")
-	if s.RedeemCode(code) == nil || s.RedeemCode(code) != nil || s.AskUserinfo(u.Tokens.Access).Status != http.StatusOK {
-		t.Error("at level 5, a code must work once, and an access token too")
-	}
-	if u.Clone().LogOut(); u.HasSSOSession(site.ChatClient) {
-		t.Error("at level 5, a copy of the cookies outlives a logout")
-	}
-	u.SignInAgain(u.Authorise(site.ChatClient)).RequireTokens(site.ChatClient)
-
-	s.Node.RaiseLevel()
-	if u.HasSSOSession(site.ChatClient) || myAccount.IsSignedIn() {
-		t.Error("at level 6, a sealed cookie still counts")
-	}
-	u.SignInAgain(u.Authorise(site.ChatClient)).RequireTokens(site.ChatClient)
-}

@@ -6,7 +6,6 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/tests/rig"
 )
 
 var forcedSignIn = site.Fields{"prompt": "login"}
@@ -104,19 +103,4 @@ func checkPassedOnTokensKeepTheirMethod(s *site.Site) {
 	if u.HasSSOSession(safeClient) {
 		s.T.Error("the session of a code inherits the passkey")
 	}
-}
-
-func TestSigningInAgainEndsTokensBelowLevel9(t *testing.T) {
-	t.Parallel()
-	s := site.Start(t, site.Config{Company: true, Level: 8, PortalTables: func(*rig.Directory) string {
-		return site.RuledClientTable(site.ChatClient, site.WithRefreshTokens)
-	}})
-	u := s.HireSSOUser("carl")
-	expectTokens(s, site.ChatClient, u.Tokens, true)
-	latest := signInAnew(u, site.ChatClient)
-	expectTokens(s, site.ChatClient, u.Tokens, false)
-
-	s.Node.RaiseLevel()
-	signInAnew(u, site.ChatClient)
-	expectTokens(s, site.ChatClient, latest, true)
 }

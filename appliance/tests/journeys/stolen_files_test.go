@@ -130,14 +130,14 @@ func (f *fileThief) listForgeries() map[string]sealedFields {
 	record := sealedFields{"Generation": k.Generation, "By": sealedFields{k.ID: k.AddedAt.UnixMilli()}}
 	person, hint := sealedFields{"ID": f.Directory.ID("ann"), "Login": "ann"}, f.signHint("ann")
 	return map[string]sealedFields{
-		"her name":              {"Subject": "ann", "Name": "ann", "LDAP": false},
-		"her id":                {"Subject": f.Directory.ID("ann")},
-		"her person and hint":   {"Subject": "ann", "Person": person, "Hint": hint},
-		"her account":           {"Subject": "ann", "Person": person, "Hint": hint, "Account": "ann"},
-		"her session":           {"Subject": "ann", "Person": person, "Hint": hint, "Account": "ann", "KeyID": session.KeyID, "ID": session.ID},
-		"a passkey":             {"Method": "passkey"},
-		"a passkey, at level 5": {"Method": "passkey", "KeyID": "", "Key": nil},
-		"her proof, at level 5": {
+		"her name":                 {"Subject": "ann", "Name": "ann", "LDAP": false},
+		"her id":                   {"Subject": f.Directory.ID("ann")},
+		"her person and hint":      {"Subject": "ann", "Person": person, "Hint": hint},
+		"her account":              {"Subject": "ann", "Person": person, "Hint": hint, "Account": "ann"},
+		"her session":              {"Subject": "ann", "Person": person, "Hint": hint, "Account": "ann", "KeyID": session.KeyID, "ID": session.ID},
+		"a passkey":                {"Method": "passkey"},
+		"a passkey, without a key": {"Method": "passkey", "KeyID": "", "Key": nil},
+		"her proof, without a key": {
 			"Subject": "ann", "Person": person, "Hint": hint, "Account": "ann", "KeyID": "", "Key": nil,
 			"Record": record, "Generation": record["Generation"], "By": record["By"],
 		},

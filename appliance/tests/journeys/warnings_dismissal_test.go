@@ -1,14 +1,10 @@
 package journeys
 
 import (
-	"errors"
 	"testing"
 	"time"
 
-	"strongroom.internal/api/client"
-	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/tests/rig"
 )
 
@@ -16,11 +12,8 @@ var dismissal = site.Fields{"do": "dismiss-warnings"}
 
 func TestOwnerDismissesAWarningOnlyWithAnOlderFactor(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{
-		Company: true, Level: account.LevelDismissals - 1, PortalTables: site.OrdinaryClientTables,
-	})
+	s := site.Start(t, site.Config{Company: true, PortalTables: site.OrdinaryClientTables})
 
-	checkDismissalNeedsTheLevel(s) // which it raises
 	checkDismissalKeepsAccess(s)
 	checkNewerFactorDismissesNothing(s)
 	checkUnseenWarningIsNotDismissed(s)
@@ -51,32 +44,6 @@ func (e *employee) expectAfterNewPassword(wantsKept bool) {
 	if hasWiFi != wantsKept || isTrusted != wantsKept {
 		s.T.Errorf("%s: the app password works: %t, the browser is trusted: %t", e.login, hasWiFi, isTrusted)
 	}
-}
-
-func expectFeatureLevel(t testing.TB, what string, err error) {
-	t.Helper()
-	problem, isProblem := errors.AsType[*client.Problem](err)
-	if !isProblem || problem.Type != wire.ProblemPrefix+"feature-level" {
-		t.Errorf("%s below the feature level: %v", what, err)
-	}
-}
-
-func checkDismissalNeedsTheLevel(s *site.Site) {
-	e := hireWarnedEmployee(s, "early")
-	if e.session.Get("/").RequireText("Several wrong codes").HasForm("/change", dismissal) {
-		s.T.Error("the button is offered below the feature level")
-	}
-
-	_, err := s.Frontend.DismissWarnings(s.T.Context(), "early", wire.WarningDismissal{WarningsVersion: "1-1"})
-	expectFeatureLevel(s.T, "a dismissal", err)
-	_, err = s.Frontend.BeginSignIn(s.T.Context(), "early", wire.NewSignIn{
-		Purpose: wire.PurposeChange,
-		Passkey: &wire.PasskeyRequest{Change: &wire.PasskeyChange{Action: wire.ActionDismissWarnings}},
-	})
-	expectFeatureLevel(s.T, "a challenge for a dismissal", err)
-
-	s.Node.RaiseLevel()
-	e.pressThatWasMe().EnterCode(e.app.NextCode()).RequireText("The warning is dismissed")
 }
 
 func checkDismissalKeepsAccess(s *site.Site) {

@@ -11,26 +11,23 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/tests/rig"
 )
 
 func TestBrowserKeepsTheWorthOfItsProof(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{Level: account.LevelAccessRules})
+	s := site.StartWithRules(t, site.Config{})
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	key := s.AddInvitedPasskey("ann")
-	unrecorded, byCode, byPasskey := s.NewBrowser(), s.NewBrowser(), s.NewBrowser()
-	unrecorded.TicksTrust, byCode.TicksTrust, byPasskey.TicksTrust = true, true, true
+	byCode, byPasskey := s.NewBrowser(), s.NewBrowser()
+	byCode.TicksTrust, byPasskey.TicksTrust = true, true
 
-	unrecorded.EnterPassword("ann").UsePasskey(key)
-	s.Node.RaiseLevel()
 	byCode.EnterPassword("ann").EnterCode(app.NextCode())
 	byPasskey.EnterPassword("ann").UsePasskey(key)
 	s.Clock.Advance(4 * site.Day)
 
 	s.SetRules(wire.Rule{Name: "codes", Methods: []string{wire.MethodOTP, wire.MethodBrowser}})
-	browsers := map[string]*site.Browser{"no record": unrecorded, "a code": byCode, "a passkey": byPasskey}
+	browsers := map[string]*site.Browser{"a code": byCode, "a passkey": byPasskey}
 	for _, b := range browsers {
 		b.EnterPassword("ann").RequireName("account")
 	}

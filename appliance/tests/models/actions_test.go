@@ -70,7 +70,7 @@ var actions = []action{
 	{"let time pass", 2, isAlwaysPossible, letTimePass},
 	{"let a seed or an invitation expire", 8, hasUnfinishedEnrolment, letEnrolmentExpire},
 
-	// What the help desk and officers do from feature level 5 on: officers_test.go.
+	// What the help desk and officers do: officers_test.go.
 	{"suspend all that is on a stolen phone", 2, hasActiveCredential, suspendStolenPhone},
 	{"officers resume credentials", 6, canOfficersResumeCredentials, resumeCredentialsAsOfficers},
 	{"officers resume the account", 30, canOfficersResumeAccount, resumeAccountAsOfficers},

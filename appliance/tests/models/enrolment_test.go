@@ -14,7 +14,7 @@ const passwordInvitationLife = time.Hour
 
 func canInvite(h *history) bool { return !hadFactor(h) && !isAccountSuspended(h) }
 
-// invitePerson also creates the account, for the first time or again. Some accounts get no id, as before feature level 5.
+// invitePerson also creates the account, for the first time or again. Some accounts get no id.
 func invitePerson(h *history) {
 	invite := h.site.Invite
 	if !h.isOneIn(4) {

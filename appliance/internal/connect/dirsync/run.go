@@ -90,10 +90,6 @@ func (s *Synchroniser) Probe(ctx context.Context) (failures []error) {
 const accountsPerPage = 2000
 
 func (s *Synchroniser) readAccounts(ctx context.Context) (accounts []wire.AccountRow, err error) {
-	if _, err := s.Cluster.GetEligibility(ctx, wire.EligibilityQuery{Person: "nobody"}); directory.LacksPeopleIDs(err) {
-		return nil, errors.New("the links from accounts to people's ids in the directory need feature level 5: " +
-			"upgrade all nodes first")
-	}
 	for query := (wire.AccountQuery{Limit: accountsPerPage}); ; {
 		page, err := s.Cluster.ListAccounts(ctx, query)
 		if err != nil {

@@ -43,7 +43,7 @@ func (l Languages) translate(m wire.MessageData, country string) wire.MessageDat
 }
 
 // translateText returns the text of a message in the wanted language, and the language that it used.
-// It falls back to the node's English: a node of release 1.6 sends no parts, and a later one can have a new notice.
+// It falls back to the node's English, because a node of the next release can have a new notice.
 // For English it keeps the node's date format, which programs may read.
 func translateText(m wire.MessageData, wanted texts.Language) (string, texts.Language) {
 	switch english := texts.English(); {

@@ -85,8 +85,8 @@ func TestLanguageIsThatOfThePageThenOfTheCountryThenTheDefault(t *testing.T) {
 		}
 	}
 	for what, m := range map[string]wire.MessageData{
-		"an earlier node": {Text: wire.NewSecret("as it is")},
-		"a later node":    {Text: wire.NewSecret("as it is"), About: "something.new", Parts: &wire.MessageParts{}},
+		"a message without parts": {Text: wire.NewSecret("as it is")},
+		"a later node":            {Text: wire.NewSecret("as it is"), About: "something.new", Parts: &wire.MessageParts{}},
 	} {
 		if got := languages.translate(m, "AT").Text.Reveal(); got != "as it is" {
 			t.Errorf("the text of %s becomes %q", what, got)

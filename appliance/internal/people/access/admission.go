@@ -42,7 +42,6 @@ func (g *Gate) Admit(
 		reason = wire.RefusalNoMethod
 	}
 
-	// A node of 1.8 doesn't say whether the key is in rule_clients. If it is, that node refuses a call without rules.
 	if list.BindsCaller || len(d.ListRuleNames()) > 0 {
 		ctx = d.AddTo(ctx)
 	}

@@ -48,7 +48,7 @@ func (g *Gate) KnownRules() *wire.AccessRules {
 func (g *Gate) FetchRules(ctx context.Context) (*wire.AccessRules, error) {
 	query, known := wire.EligibilityQuery{Platform: "none"}, g.KnownRules()
 	answer, err := g.Cluster.GetEligibility(ctx, query)
-	if err == nil && answer.Access != nil { // older nodes would refuse the field Rules
+	if err == nil && answer.Access != nil {
 		if answer.Access.Version == known.Version && answer.Access.BindsCaller == known.BindsCaller {
 			return known, nil
 		}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -30,9 +31,8 @@ func (g *Gate) FetchPolicy(ctx context.Context) (Policy, error) {
 	if answer.Passkeys != nil {
 		policy.Passkeys = *answer.Passkeys
 	}
-	if answer.Offers != nil {
-		policy.NoAppPasswords, policy.NoPhones = !answer.Offers.AppPasswords, !answer.Offers.Phones
-	}
+	offers := cmp.Or(answer.Offers, &wire.Offers{})
+	policy.NoAppPasswords, policy.NoPhones = !offers.AppPasswords, !offers.Phones
 	return policy, nil
 }
 

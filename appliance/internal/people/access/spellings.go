@@ -29,8 +29,7 @@ func cutDomain(name string) string {
 }
 
 // hasEnrolledUnderOtherName asks for each likely spelling, because a verifier's key lists no accounts. It needn't try
-// cases and widths, because a waiver needs fold_names. Nodes look for other domains too, but know no aliases, and those
-// of release 1.8 don't look.
+// cases and widths, because a waiver needs fold_names. Nodes look for other domains too, but know no aliases.
 func (g *Gate) hasEnrolledUnderOtherName(ctx context.Context, p directory.Person) (bool, error) {
 	names := slices.Concat([]string{p.Account, p.Login, p.ID}, p.OtherSpellings, p.Aliases)
 	spellings := slices.Clone(names)

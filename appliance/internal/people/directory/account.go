@@ -14,7 +14,7 @@ import (
 )
 
 // FindAccount returns the name of the person's account, which may not exist yet. All connectors use it, so they agree on who somebody
-// is. ChooseAccount has the rule, and its Refusal is returned. Below feature level 5, no account has an id, and the name decides.
+// is. ChooseAccount has the rule, and its Refusal is returned.
 func (p Person) FindAccount(ctx context.Context, cluster *client.Client) (string, error) {
 	return p.findAccount(ctx, cluster, map[string]*wire.Account{})
 }
@@ -39,7 +39,7 @@ func (p Person) findAccount(ctx context.Context, cluster *client.Client, read ma
 	switch {
 	case err == nil:
 		found.WithID = byID.Account
-	case !hasProblem(err, "not-found") && !LacksPeopleIDs(err):
+	case !hasProblem(err, "not-found"):
 		return "", fmt.Errorf("looking for a person's account: %w", err)
 	case isTaken:
 		if found.NamedByID, err = readCandidate(ctx, cluster, p.ID, read); err != nil {
@@ -88,7 +88,7 @@ func (p Person) CreateAccount(ctx context.Context, cluster *client.Client, accou
 	if p.ID != "" {
 		owner := p.AsOwnerOf(account)
 		a, err := cluster.PutAccount(client.WithIdempotencyKey(ctx, ""), account, wire.NewAccount{Person: &owner})
-		if !LacksPeopleIDs(err) && !hasProblem(err, "person-fixed") {
+		if !hasProblem(err, "person-fixed") {
 			return a, err
 		}
 	}
@@ -98,10 +98,6 @@ func (p Person) CreateAccount(ctx context.Context, cluster *client.Client, accou
 	}
 	return a, err
 }
-
-// LacksPeopleIDs reports whether a request with a person's id has failed because the cluster is below feature level 5. A node of 1.6
-// doesn't know the field.
-func LacksPeopleIDs(err error) bool { return hasProblem(err, "feature-level", "invalid") }
 
 func hasProblem(err error, names ...string) bool {
 	problem, is := errors.AsType[*wire.Problem](err)

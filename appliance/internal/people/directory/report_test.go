@@ -23,7 +23,7 @@ func TestOnlyPasswordChangesThatTheClusterAsksForAreReported(t *testing.T) {
 		"the known change, with more digits":      {"134116992000009999", atRisk, time.Time{}},
 		"a replica that lags":                     {"20251001000000Z", atRisk, time.Time{}},
 		"an attribute that can't be read":         {"", atRisk, time.Time{}},
-		"an older cluster":                        {"20260101000100Z", nil, time.Time{}},
+		"an account that isn't watched":           {"20260101000100Z", nil, time.Time{}},
 		"a temporary password":                    {mustChangeMark, calm, time.Time{}},
 		"a temporary password after a suspension": {mustChangeMark, atRisk, now},
 		"an old password after a restore":         {"20260101000000Z", restored, known},

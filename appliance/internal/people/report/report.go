@@ -24,9 +24,6 @@ const (
 	accountsPerPage = 2000
 )
 
-// ErrLevel says that the cluster can't make a report yet.
-var ErrLevel = errors.New("the report needs feature level 5, which the cluster gets when all its nodes run 1.7")
-
 // Report is one tenant at one time.
 type Report struct {
 	ReadAt     time.Time `json:"read_at"`
@@ -130,22 +127,15 @@ func startOfDay(t time.Time, days int) time.Time {
 
 func readDay(ctx context.Context, cluster *client.Client, from, to time.Time) (Day, error) {
 	page, err := cluster.ListAccounts(ctx, wire.AccountQuery{Limit: 1, ActivityFrom: from.UTC(), ActivityTo: to.UTC()})
-	if isFromOlderNode(page, err) {
-		return Day{}, ErrLevel
-	}
 	if err != nil {
 		return Day{}, fmt.Errorf("counting failures, locks and resets: %w", err)
 	}
-	a := page.Activity
-	return Day{Date: from.Format(time.DateOnly), Failures: a.Failures, Locks: a.Locks, Resets: a.Resets, Incomplete: a.Incomplete}, nil
-}
 
-// isFromOlderNode also recognises a node of 1.6, which doesn't know the fields of the query.
-func isFromOlderNode(page *wire.Accounts, err error) bool {
-	if problem, is := errors.AsType[*client.Problem](err); is {
-		return problem.Named("feature-level") || problem.Named("invalid") || problem.Named("malformed")
+	a := page.Activity
+	if a == nil {
+		return Day{}, errors.New("counting failures, locks and resets: the node's answer has no counts")
 	}
-	return err == nil && page.Activity == nil
+	return Day{Date: from.Format(time.DateOnly), Failures: a.Failures, Locks: a.Locks, Resets: a.Resets, Incomplete: a.Incomplete}, nil
 }
 
 func newPerson(a *wire.AccountRow, unusedSince time.Time) Person {

@@ -9,8 +9,10 @@ var retiredIDs = strings.Fields(`
 	account.browsers.none
 	account.browsers.title
 	account.devices.title
+	account.lost.sessions-stay
 	account.passkeys.title
 	account.phones.title
 	account.row.change
+	app.problem.feature-level
 	step.use-phone-or-backup
 `)

@@ -84,18 +84,12 @@ func New(c Config) *App {
 
 func (app *App) ServeHTTP(w http.ResponseWriter, r *http.Request) { app.mux.ServeHTTP(w, r) }
 
-// Offer is what the tenant's policy and the cluster's feature level mean for the app.
-type Offer struct {
-	IsAllowed     bool
-	HasLevelOfApp bool // the cluster can store a device's lock and its subscription
-}
-
-// FetchOffer returns whether the tenant can use the app.
+// IsAllowed reports whether the tenant's policy allows the app.
 // It asks the cluster each time, so that a new policy applies immediately.
-func (app *App) FetchOffer(ctx context.Context) (Offer, error) {
+func (app *App) IsAllowed(ctx context.Context) (bool, error) {
 	e, err := app.Cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: wire.PlatformWeb})
 	if err != nil {
-		return Offer{}, err
+		return false, err
 	}
-	return Offer{IsAllowed: e.ShowsCodes && (e.Offers == nil || e.Offers.WebDevices), HasLevelOfApp: e.Offers != nil}, nil
+	return e.Offers != nil && e.Offers.WebDevices, nil
 }

@@ -39,18 +39,12 @@ func (app *App) beginBackupCodes(ctx context.Context, call DeviceCall, _ *struct
 		return nil, err
 	}
 	q := wire.NewSignIn{Purpose: wire.PurposeChange, Service: setupService, Device: &wire.Device{Kind: push.CodelessKind}}
-	if call.Account.Sessions != nil { // feature level 6
-		q.Session = &wire.NewSession{Key: public}
-	}
+	q.Session = &wire.NewSession{Key: public}
 	signIn, err := app.Cluster.BeginSignIn(ctx, call.Account.Account, q)
 	if err != nil {
 		return nil, err
 	}
-	begun := backupCodesRequest{request: newRequest(*signIn)}
-	if q.Session != nil {
-		begun.StepUp = wire.SignStepUp(private, signIn.ID)
-	}
-	return begun, nil
+	return backupCodesRequest{request: newRequest(*signIn), StepUp: wire.SignStepUp(private, signIn.ID)}, nil
 }
 
 type backupCodesRequest struct {

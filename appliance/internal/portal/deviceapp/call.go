@@ -101,9 +101,9 @@ func (app *App) logAndExplainError(call string, err error) (_ *Refusal, status i
 	if refusal, is := errors.AsType[*Refusal](err); is {
 		return refusal, http.StatusBadRequest
 	}
-	if name := problemName(err); client.IsRejection(err) || name == "feature-level" {
+	if client.IsRejection(err) {
 		app.Log.Info("the cluster refuses a call of the app", "call", call, "refused", err)
-		return &Refusal{Name: name}, http.StatusBadRequest
+		return &Refusal{Name: problemName(err)}, http.StatusBadRequest
 	}
 	app.Log.Error("answering a call of the app", "call", call, "error", err)
 	return errUnavailable, http.StatusServiceUnavailable

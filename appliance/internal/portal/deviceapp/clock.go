@@ -17,7 +17,7 @@ func (app *App) readClusterTime(ctx context.Context) (now time.Time, isKnown boo
 	return time.Now().Add(offset), err == nil
 }
 
-// setTimeHeaders tells the app the nodes' time. An app of an earlier release reads Date.
+// setTimeHeaders tells the app the nodes' time. An app that was installed long ago, and not updated, reads Date.
 func (app *App) setTimeHeaders(ctx context.Context, header http.Header) {
 	now, isKnown := app.readClusterTime(ctx)
 	if !isKnown {

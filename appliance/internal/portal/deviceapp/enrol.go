@@ -55,8 +55,8 @@ type welcome struct {
 
 func (app *App) describeWelcome(ctx context.Context, call Call, _ *struct{}) (any, error) {
 	_, hadDevice := app.readFormerDevice(call.Request)
-	offer, err := app.FetchOffer(ctx)
-	return welcome{IsAllowed: offer.IsAllowed, HadDevice: hadDevice}, err
+	isAllowed, err := app.IsAllowed(ctx)
+	return welcome{IsAllowed: isAllowed, HadDevice: hadDevice}, err
 }
 
 // NewDevice is an app that wants to become trusted, as it describes itself.
@@ -70,11 +70,11 @@ type NewDevice struct {
 
 // AdmitDevice checks a new device against the settings and the tenant's policy, and returns it as the cluster takes it.
 func (app *App) AdmitDevice(ctx context.Context, d NewDevice) (*wire.Device, error) {
-	offer, err := app.FetchOffer(ctx)
+	isAllowed, err := app.IsAllowed(ctx)
 	switch {
 	case err != nil:
 		return nil, err
-	case !offer.IsAllowed:
+	case !isAllowed:
 		return nil, errNotAllowed
 	case app.RequireLock && !d.Locked:
 		return nil, errLockNeeded
@@ -83,7 +83,7 @@ func (app *App) AdmitDevice(ctx context.Context, d NewDevice) (*wire.Device, err
 	}
 	return &wire.Device{
 		PublicKey: d.PublicKey, Name: d.Name, Model: d.Model, Platform: wire.PlatformWeb, SystemVersion: d.SystemVersion,
-		Locked: d.Locked && offer.HasLevelOfApp,
+		Locked: d.Locked,
 	}, nil
 }
 

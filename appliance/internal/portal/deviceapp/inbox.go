@@ -69,7 +69,7 @@ func newInbox(account *wire.Account, device *wire.Credential) inbox {
 			if push.IsCodeless(signIn.Device) || signIn.Purpose == wire.PurposePasswordReset && signIn.Service == NewPasswordService {
 				continue
 			}
-			if signIn.Methods == nil || slices.Contains(signIn.Methods, wire.MethodPush) { // a node of release 1.6 doesn't say
+			if slices.Contains(signIn.Methods, wire.MethodPush) {
 				box.Requests = append(box.Requests, newRequest(signIn))
 			}
 		}

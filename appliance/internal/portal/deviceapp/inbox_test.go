@@ -47,7 +47,10 @@ func TestInboxListsWhatADeviceCanAllowNewestFirst(t *testing.T) {
 	before := newInbox(account, &account.Credentials[0])
 	account.SignIns = append(account.SignIns,
 		wire.SignIn{ID: "passkey", BegunAt: noon.Add(time.Second), Methods: []string{wire.MethodPasskey}},
-		wire.SignIn{ID: "of 1.6", BegunAt: noon.Add(time.Minute), Purpose: wire.PurposeLegacy, Device: &wire.Device{Name: "vpn"}},
+		wire.SignIn{
+			ID: "radius", BegunAt: noon.Add(time.Minute), Methods: []string{wire.MethodPush},
+			Purpose: wire.PurposeLegacy, Device: &wire.Device{Name: "vpn"},
+		},
 	)
 	box := newInbox(account, &account.Credentials[0])
 	if len(box.Requests) != 2 || box.Requests[0].Service != "vpn" || box.Requests[0].Browser != "" || box.Requests[1].ID != "old" {

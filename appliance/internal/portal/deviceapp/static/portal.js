@@ -33,8 +33,8 @@ export function getTimeMS() {
 
 /** @param {Response} response */
 function learnTime(response) {
-  const told = response.headers.get("Cluster-Time"); // a portal of an earlier release has only Date
-  const error = Date.now() - (told ? Number(told) : Date.parse(response.headers.get("Date") ?? ""));
+  const told = response.headers.get("Cluster-Time") ?? "unknown"; // a proxy's error page has none
+  const error = Date.now() - Number(told);
   if (Number.isNaN(error)) return;
   clockErrorMS = Math.abs(error) < leastClockErrorMS ? 0 : error;
   try {
