@@ -9,7 +9,11 @@ import (
 // This file has the commands that only an earlier release makes. Raft's log can still have them. Rules that differ by feature
 // level stand beside the rules that they change: search for AtLeast.
 
-// AddToken stores the hash of a join token, which lets one node join until Expires. Only earlier releases make it.
+// AddToken stores the hash of a join token, which lets one node join until Expires. Only releases from before operators
+// signed proposals make it, and a cluster with operators logs and refuses it.
+//
+// It has to stay, because all releases since then commit it if a compromised node sends it. A node that couldn't decode
+// it would refuse its leader's log, or stop at the command in its own.
 type AddToken struct {
 	Hash    [sha256.Size]byte `cbor:"1,keyasint"` // of the token's secret
 	Expires account.Time      `cbor:"2,keyasint"`
@@ -20,25 +24,4 @@ func (t *AddToken) decide(tx Tx, _ account.Time) (decision, error) {
 		entryDraft: entryDraft{operation: "create-join-token", detail: "expires " + rfc3339(t.Expires)}, outcome: account.Done,
 		write: func() { tx.Set([]byte(tokenKey(t.Hash)), Encode(token{Expires: t.Expires})) },
 	}, nil
-}
-
-// CountLocked counts the locked accounts in one batch of accounts. Begin with an empty from, and go on with next until
-// that is nil.
-//
-// Deprecated: use [State.Accounts].
-func (s State) CountLocked(from []byte, now account.Time) (locked int64, next []byte, err error) {
-	seen := 0
-	err = s.Scan([]byte(accountPrefix), append([]byte(accountPrefix), from...), func(key, raw []byte) bool {
-		if seen++; seen > maxAccountsAtOnce {
-			next = append(next, key[len(accountPrefix):]...)
-			return false
-		}
-		accountState, _ := account.DecodeState(raw) // a damaged one is nil, and isn't locked
-		// phantoms too, or the number would tell which names are accounts
-		if _, isLocked := accountState.LockedAt(now); isLocked {
-			locked++
-		}
-		return true
-	})
-	return locked, next, err
 }
