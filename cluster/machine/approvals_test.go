@@ -8,14 +8,20 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/mod/sumdb/tlog"
+
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 )
+
+// oldEntry is the only entry in the log of a stocked state. It is a day old, and so can be pruned.
+var oldEntry = (&audit.Entry{Operation: "remark", Outcome: "done"}).AppendJSON(nil)
 
 // actsOfSeveral has an example of each act, by the name of Command's member. All of them can be done in a stocked state,
 // and need two operators.
 func actsOfSeveral(t *testing.T) map[string]*Command {
 	_, others := newCouncil(t, "alice", "bob", "erin")
+	holders := []KeyHolder{{Key: identityKeyOf("")}, {ID: "n2", Key: identityKeyOf("n2")}}
 	return map[string]*Command{
 		"SetPolicy":     {SetPolicy: &SetPolicy{Tenant: "acme", Policy: account.Policy{AllowImport: true}}},
 		"SetImage":      {SetImage: &SetImage{Image: &exampleImage}},
@@ -23,15 +29,15 @@ func actsOfSeveral(t *testing.T) map[string]*Command {
 		"SetWitnesses":  {SetWitnesses: &SetWitnesses{[]audit.Witness{{VKey: "w+1+a", URL: "https://w.example"}}}},
 		"SetRetention":  &sevenDays,
 		"StartDeleting": startDeleting("a", "b"),
-		"Prune":         {Prune: &Prune{Tree: "2026", Position: 9, Last: -2 * dayLength}},
+		"Prune":         {Prune: &Prune{Tree: "2026", Position: 1, Proof: &EntryProof{Entry: oldEntry}}},
 		"SetWebhook":    {SetWebhook: &SetWebhook{Destination: ToGateway, Webhook: Webhook{URL: "https://sms.example"}}},
 		"SetRoster":     {SetRoster: &SetRoster{Roster: *others}},
-		"ApproveNode":   {ApproveNode: &ApproveNode{Member: Member{ID: "n3"}, Until: dayLength}},
+		"ApproveNode":   {ApproveNode: &ApproveNode{Member: Member{ID: "n3"}, Until: 2 * dayLength}},
 		"AdmitClient":   {AdmitClient: &AdmitClient{Identity: "spiffe://test/auditor/ada", Key: [32]byte{1}, RenewUntil: 1}},
 		"SuspendClient": {SuspendClient: &SuspendClient{Identity: "spiffe://test/tenant/acme/frontend/web", Reopen: true}},
 		"ExtendClients": {ExtendClients: &ExtendClients{Clients: []ClientTerm{{web, 9 * dayLength}}, Reopen: true}},
 		"SuspendTenant": {SuspendTenant: &SuspendTenant{Tenant: "acme", Reopen: true}},
-		"RotateKey":     {RotateKey: &RotateKey{Version: 3, Nodes: []KeyHolder{{}, {ID: "n2"}}}},
+		"RotateKey":     {RotateKey: &RotateKey{Version: 3, Nodes: holders}},
 		"ResetAccounts": {ResetAccounts: &ResetAccounts{Tenant: "firm", Accounts: []AccountReset{{Name: "ann"}}}},
 		"SetUpTenant":   {SetUpTenant: exampleSetup()},
 		"LinkAccounts":  {LinkAccounts: &LinkAccounts{Tenant: "firm", First: LinkPart{Links: []Link{{Account: "ann", Person: "id-1"}}}}},
@@ -43,22 +49,24 @@ func actsOfSeveral(t *testing.T) map[string]*Command {
 }
 
 // stock adds what the examples are about.
-func (m memory) stock() {
+func (m memory) stock(t *testing.T) {
+	m["time"] = Encode(dayLength)
 	m.Set([]byte(policyPrefix+"acme"), Encode(account.Policy{}))
 	m.Set([]byte(policyPrefix+"firm"), Encode(account.Policy{ManagedPolicy: account.ManagedPolicy{Managed: true}}))
 	m.Set(accountKey("firm", "ann"), account.EncodeState(&account.State{
 		Version: 1, Salt: make([]byte, account.SaltSize), Time: 1, Management: account.Management{From: 1},
 	}))
 	m.Set([]byte(tenantPrefix+"acme"), Encode(true))
-	m.Set([]byte(memberPrefix+"n2"), Encode(Member{ID: "n2", Joined: true}))
+	m.addMember("n2")
 	m.Set([]byte(retentionRecord), Encode(Retention{KeepDays: 1}))
-	m.Set([]byte(archivePrefix+"2026"), Encode(Archive{Tree: "2026", Size: 10}))
+	m.Set([]byte(checkpointPrefix+"2026"), Encode(Checkpoint{Tree: "2026", Size: 1, Root: tlog.RecordHash(oldEntry)}))
+	m.Set([]byte(archivePrefix+"2026"), Encode(Archive{Tree: "2026", Size: 1}))
 	m.Set([]byte(wrappingRecord), Encode(Wrapping{Active: 2, Old: []uint32{1}}))
 	m.Set(keySetKey(2), Encode(KeySet{Version: 2}))
 	for _, id := range []string{"", "n2"} {
-		m.Set([]byte(heldPrefix+id), Encode(HoldKeys{Node: id, Versions: []uint32{1, 2}, Opened: 2}))
+		m.holdKeys(t, HoldKeys{Node: id, Versions: []uint32{1, 2}, Opened: 2})
 	}
-	web := Client{Identity: "spiffe://test/tenant/acme/frontend/web", RenewUntil: dayLength, Suspended: true}
+	web := Client{Identity: "spiffe://test/tenant/acme/frontend/web", RenewUntil: 2 * dayLength, Suspended: true}
 	m.Set(clientKey(web.Key), Encode(web))
 }
 
@@ -82,10 +90,12 @@ func (m memory) replace(t *testing.T, c council, old, name string) {
 	}
 }
 
-// apart copies the state without its proposals.
+// apart copies the state without what votes write: the proposals, and the last use of each operator's key.
 func (m memory) apart() memory {
 	other := maps.Clone(m)
-	maps.DeleteFunc(other, func(key string, _ []byte) bool { return strings.HasPrefix(key, proposalPrefix) })
+	maps.DeleteFunc(other, func(key string, _ []byte) bool {
+		return strings.HasPrefix(key, proposalPrefix) || strings.HasPrefix(key, keyUsePrefix)
+	})
 	return other
 }
 
@@ -115,22 +125,7 @@ func TestNoActIsDoneWithoutTwoOperators(t *testing.T) {
 func doesNothingAlone(t *testing.T, example *Command) {
 	const thief = "spiffe://test/operator/thief"
 	m, c := founded(t)
-	m.stock()
-	if example.SetImage != nil {
-		m.Set([]byte(levelRecord), Encode(Level{Number: LevelImages}))
-	}
-	if example.StartDeleting != nil {
-		m.Set([]byte(levelRecord), Encode(Level{Number: LevelKeepers}))
-	}
-	if example.KeepCopiesFrom != nil {
-		m.Set([]byte(levelRecord), Encode(Level{Number: LevelCopyReports}))
-	}
-	if example.ExtendClients != nil {
-		m.Set([]byte(levelRecord), Encode(Level{Number: 4}))
-	}
-	if example.SetUpTenant != nil || example.LinkAccounts != nil {
-		m.Set([]byte(levelRecord), Encode(Level{Number: levelSetUpTenant}))
-	}
+	m.stock(t)
 	m.replace(t, c, "carol", "dora")
 	stranger, _ := newCouncil(t, "bob")
 	p, other := m.propose(t, "one", *example), m.propose(t, "two", *example)

@@ -9,7 +9,8 @@ import (
 
 func TestArchiversAreExpectedUntilTheyStopOrAreSuspended(t *testing.T) {
 	client := Client{Identity: "spiffe://strongroom.test/auditor/sql"}
-	m := memory{levelRecord: Encode(Level{Number: 3}), string(clientKey(client.Key)): Encode(client)}
+	m := newState()
+	m.Set(clientKey(client.Key), Encode(client))
 	run := func(hours uint16) account.Outcome {
 		return m.apply(t, Command{Time: 1000, Archive: &Archive{Tree: "2026", Size: 10, Run: &ArchiveRun{client.Identity, hours}}})
 	}
@@ -19,11 +20,7 @@ func TestArchiversAreExpectedUntilTheyStopOrAreSuspended(t *testing.T) {
 			t.Errorf("%s: %+v, %v", when, got, err)
 		}
 	}
-	if got := run(48); got != account.RefusedByPolicy {
-		t.Errorf("below level 4: %v", got)
-	}
-	expect("below level 4")
-	m[levelRecord] = Encode(Level{Number: 4})
+	expect("before the first run")
 	run(48)
 	expect("after a run", Archiver{client.Identity, 1000, 1000 + 2*dayLength})
 	if _, prunable := m[archivePrefix+"2026"]; prunable {

@@ -1,30 +1,36 @@
 package machine
 
-import "testing"
+import (
+	"testing"
 
-func TestWriterOffNodesCountsOnlyForAMemberFromItsLevelOn(t *testing.T) {
+	"strongroom.internal/cluster/account"
+)
+
+// hasWriterAfterReport stores a member, and has node n1 report that it writes backups off the nodes.
+func hasWriterAfterReport(t *testing.T, level uint32, member Member) bool {
+	m, _ := foundedAtLevel(t, level)
+	m.storeMember(member)
+	m.report(t, ReportCommand{Node: "n1", BackupWriter: &BackupWriter{IsOffNodes: true}})
+	return must(State{m}.HasWriterOffNodes())
+}
+
+func TestWriterOffNodesCountsOnlyForAMember(t *testing.T) {
 	for name, c := range map[string]struct {
-		level  uint32
 		member Member
 		want   bool
 	}{
-		"a member":         {LevelReports, Member{ID: "n1"}, true},
-		"a removed node":   {LevelReports, Member{ID: "n1", Retired: true}, false},
-		"a stranger":       {LevelReports, Member{ID: "n2"}, false},
-		"an earlier level": {LevelReports - 1, Member{ID: "n1"}, false},
+		"a member":       {Member{ID: "n1"}, true},
+		"a removed node": {Member{ID: "n1", Retired: true}, false},
+		"a stranger":     {Member{ID: "n2"}, false},
 	} {
-		m, _ := foundedAtLevel(t, c.level)
-		m.Set([]byte(memberPrefix+c.member.ID), Encode(c.member))
-		m.report(t, ReportCommand{Node: "n1", BackupWriter: &BackupWriter{IsOffNodes: true}})
-
-		if got := must(State{m}.HasWriterOffNodes()); got != c.want {
+		if got := hasWriterAfterReport(t, account.NewestLevel, c.member); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }
 
 func TestDrillRemembersWhetherANodeWroteOffTheNodes(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelReports)
+	m, _ := founded(t)
 	m.Set([]byte(memberPrefix+"n1"), Encode(Member{ID: "n1"}))
 	safe, public := m.storeFirstSafe(t)
 	backup := BackupReceipt{Basis: must(State{m}.RestoreBasis())}

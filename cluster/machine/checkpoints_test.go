@@ -29,12 +29,11 @@ func replicas(t *testing.T, size int64) []*replica {
 	all := make([]*replica, 3)
 	for i := range all {
 		seed := sha256.Sum256(fmt.Append(nil, "node ", i))
-		all[i] = &replica{memory: memory{}, id: fmt.Sprintf("n%d", i+1), key: ed25519.NewKeyFromSeed(seed[:])}
+		all[i] = &replica{memory: newState(), id: fmt.Sprintf("n%d", i+1), key: ed25519.NewKeyFromSeed(seed[:])}
 		all[i].grow(size)
 	}
 	for _, r := range all {
 		r.Set([]byte(clusterRecord), Encode(Cluster{ID: "one", TrustDomain: "d.test"}))
-		r.Set([]byte(levelRecord), Encode(Level{Number: 2}))
 		for _, m := range all {
 			pkix, err := x509.MarshalPKIXPublicKey(m.key.Public())
 			if err != nil {
@@ -174,23 +173,6 @@ func TestASignatureThatIsNotANodesIsIgnored(t *testing.T) {
 	} {
 		changeAll(all, "n2", change)
 		forged(func(*LogCommand) {})
-	}
-}
-
-// Nodes of earlier releases don't sign their effects, and their signatures are in the log for good.
-func TestBelowLevel2EffectsNeedNoSignature(t *testing.T) {
-	all := replicas(t, 100)
-	applyAll(t, all, LogCommand{Time: 1000, Intend: &Intend{}})
-	for _, r := range all {
-		r.Set([]byte(levelRecord), Encode(true))
-	}
-	for _, r := range all[:2] {
-		cmd := r.sign(t)
-		cmd.Sign.EffectsSignature = nil
-		applyAll(t, all, cmd)
-	}
-	if c := all[2].checkpoint(t, "2026"); c.Size != 100 {
-		t.Errorf("two of three signed, and the checkpoint is %+v", c)
 	}
 }
 
@@ -345,7 +327,8 @@ func TestATreeEndsWithACheckpointBeforeTheNextHasOne(t *testing.T) {
 
 func TestPruningNeedsAPolicyAndAnArchive(t *testing.T) {
 	const day = 24 * 60 * 60 * 1000
-	m := memory{checkpointPrefix + "2026": Encode(Checkpoint{Tree: "2026", Size: 1000})}
+	m := newState()
+	m[checkpointPrefix+"2026"] = Encode(Checkpoint{Tree: "2026", Size: 1000})
 	pruneAt := func(days account.Time, position int64) account.Outcome {
 		return m.apply(t, Command{Time: 1 + days*day, Prune: &Prune{Tree: "2026", Position: position, Last: 1}})
 	}
@@ -359,14 +342,21 @@ func TestPruningNeedsAPolicyAndAnArchive(t *testing.T) {
 			t.Errorf("%s: %v", why, got)
 		}
 	}
-	refused("no policy", pruneAt(10_000, 256))
+	refusedWhenOld := func(why string, position int64) {
+		t.Helper()
+		before := m["time"]
+		refused(why, pruneAt(10_000, position))
+		m["time"] = before // otherwise, the entries would be old for all later commands
+	}
+
+	refusedWhenOld("no policy", 256)
 	keep(30)
-	refused("no archive", pruneAt(10_000, 256))
+	refusedWhenOld("no archive", 256)
 	if got := archive(1001); got != account.NotFound {
 		t.Errorf("an archive of what has no checkpoint: %v", got)
 	}
 	archive(512)
-	refused("not archived so far", pruneAt(10_000, 513))
+	refusedWhenOld("not archived so far", 513)
 	refused("too young", pruneAt(29, 512))
 	if got := pruneAt(30, 512); got != account.Done {
 		t.Errorf("old and archived: %v", got)
@@ -381,17 +371,19 @@ func TestPruningNeedsAPolicyAndAnArchive(t *testing.T) {
 	}
 }
 
+// correctArchive reports two archives of the same size, "false" and then "true". It returns the one that counts.
+func correctArchive(t *testing.T, level uint32) string {
+	m := newStateAtLevel(level)
+	m[checkpointPrefix+"2026"] = Encode(Checkpoint{Tree: "2026", Size: 1000})
+	for _, where := range []string{"false", "true"} {
+		m.apply(t, Command{Archive: &Archive{Tree: "2026", Size: 1000, Where: where}})
+	}
+	return must(readOrZero[Archive](m, archivePrefix+"2026")).Where
+}
+
 // A closed tree doesn't grow. One operator must not fix for ever which archive the others read before they prune it.
 func TestAFalseArchiveCanBeCorrected(t *testing.T) {
-	for level, want := range map[uint32]string{1: "false", 2: "true"} {
-		m := memory{
-			checkpointPrefix + "2026": Encode(Checkpoint{Tree: "2026", Size: 1000}), levelRecord: Encode(Level{Number: level}),
-		}
-		for _, where := range []string{"false", "true"} {
-			m.apply(t, Command{Archive: &Archive{Tree: "2026", Size: 1000, Where: where}})
-		}
-		if a, err := readOrZero[Archive](m, archivePrefix+"2026"); err != nil || a.Where != want {
-			t.Errorf("level %d: the archive is %q, want %q; %v", level, a.Where, want, err)
-		}
+	if got := correctArchive(t, account.NewestLevel); got != "true" {
+		t.Errorf("the archive is %q", got)
 	}
 }

@@ -12,31 +12,31 @@ import (
 func TestAClientsStateSaysWhetherItCanRenew(t *testing.T) {
 	const day = dayLength
 	for _, x := range []struct {
-		level  uint32
 		change func(*Client)
 		now    account.Time
 		want   ClientState
 	}{
-		{4, nil, 4 * day, ClientWorking},
-		{4, nil, 4*day + 1, ClientRenewalOverdue},
-		{4, nil, 7 * day, ClientRenewable},
-		{4, nil, 37*day - 1, ClientRenewable},
-		{4, nil, 37 * day, ClientExpired},
-		{3, nil, 7 * day, ClientExpired},
-		{4, func(c *Client) { c.RenewUntil = 8 * day }, 8 * day, ClientAdmissionEnded},
-		{4, func(c *Client) { c.RenewUntil = 7 * day }, 6 * day, ClientWorking},
-		{4, func(c *Client) { c.Suspended = true }, 8 * day, ClientSuspended},
-		{4, func(c *Client) { c.Identity = "spiffe://test/tenant/closed/frontend/web" }, 8 * day, ClientSuspended},
-		{4, func(c *Client) { c.Replaced = true }, 8 * day, ClientReplaced},
-		{4, func(c *Client) { c.Life, c.Ends = 100*day, 100*day }, 86 * day, ClientWorking},
-		{4, func(c *Client) { c.Life, c.Ends = 100*day, 100*day }, 87 * day, ClientRenewalOverdue},
+		{nil, 4 * day, ClientWorking},
+		{nil, 4*day + 1, ClientRenewalOverdue},
+		{nil, 7 * day, ClientRenewable},
+		{nil, 37*day - 1, ClientRenewable},
+		{nil, 37 * day, ClientExpired},
+		{func(c *Client) { c.RenewUntil = 8 * day }, 8 * day, ClientAdmissionEnded},
+		{func(c *Client) { c.RenewUntil = 7 * day }, 6 * day, ClientWorking},
+		{func(c *Client) { c.Suspended = true }, 8 * day, ClientSuspended},
+		{func(c *Client) { c.Identity = "spiffe://test/tenant/closed/frontend/web" }, 8 * day, ClientSuspended},
+		{func(c *Client) { c.Replaced = true }, 8 * day, ClientReplaced},
+		{func(c *Client) { c.Life, c.Ends = 100*day, 100*day }, 86 * day, ClientWorking},
+		{func(c *Client) { c.Life, c.Ends = 100*day, 100*day }, 87 * day, ClientRenewalOverdue},
 	} {
 		old, next := newClientKeys(t), newClientKeys(t)
 		c := Client{Identity: web, Key: sha256.Sum256(old.public), Ends: 7 * day, RenewUntil: 365 * day}
 		if x.change != nil {
 			x.change(&c)
 		}
-		m := memory{levelRecord: Encode(Level{Number: x.level}), tenantPrefix + "closed": Encode(true), string(clientKey(c.Key)): Encode(c)}
+		m := newState()
+		m[tenantPrefix+"closed"] = Encode(true)
+		m.Set(clientKey(c.Key), Encode(c))
 		if got, err := (State{m}).ClientState(&c, x.now); got != x.want || err != nil {
 			t.Errorf("%+v at %d is %s, %v; want %s", c, x.now, got, err, x.want)
 		}
@@ -53,7 +53,6 @@ func TestAClientsStateSaysWhetherItCanRenew(t *testing.T) {
 
 func TestOneProposalExtendsManyClients(t *testing.T) {
 	m, c := founded(t)
-	m.Set([]byte(levelRecord), Encode(Level{Number: 4}))
 	old, next := newClientKeys(t), newClientKeys(t)
 	working := Client{Identity: web, Key: sha256.Sum256(old.public), Ends: dayLength, RenewUntil: dayLength}
 	ended, suspended := Client{Identity: web + "-2", Key: [32]byte{2}}, Client{Identity: web + "-3", Key: [32]byte{3}, Suspended: true}

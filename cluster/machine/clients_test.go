@@ -112,7 +112,6 @@ func TestAClientIsSuspendedWhileItRenewsItsKey(t *testing.T) {
 
 func TestAnAdmissionIsExtendedWithTheSameKey(t *testing.T) {
 	m, c := founded(t)
-	m.apply(t, Command{Strict: true, Raise: &Level{Number: 2}})
 	k := newClientKeys(t)
 	ended, foreign := k.admission(), k.admission()
 	ended.AdmitClient.RenewUntil, foreign.AdmitClient.Identity = 0, web+"-2"

@@ -21,16 +21,18 @@ func TestClockCorrectionSignsAStableText(t *testing.T) {
 	}
 }
 
+// voteForClock is the node's vote to set the state's time back from wrongTime to now.
+func (r *replica) voteForClock(now account.Time) LogCommand {
+	signed := audit.ClockCorrection{From: int64(wrongTime), To: int64(now), Since: int64(now)}
+	q := &CorrectClock{Number: 1, Correction: signed}
+	q.Signature = ed25519.Sign(r.key, q.Text("d.test"))
+	return LogCommand{Time: now, Node: r.id, CorrectClock: q}
+}
+
 func TestClockCorrectionNeedsAMajority(t *testing.T) {
 	all := replicas(t, 5)
 	state := all[0]
 	state.head.Time = int64(wrongTime)
-	vote := func(by *replica, now account.Time) LogCommand {
-		signed := audit.ClockCorrection{From: int64(wrongTime), To: int64(now), Since: int64(now)}
-		q := &CorrectClock{Number: 1, Correction: signed}
-		q.Signature = ed25519.Sign(by.key, q.Text("d.test"))
-		return LogCommand{Time: now, Node: by.id, CorrectClock: q}
-	}
 	expect := func(what string, count uint32, commands ...LogCommand) {
 		t.Helper()
 		for _, cmd := range commands {
@@ -41,32 +43,34 @@ func TestClockCorrectionNeedsAMajority(t *testing.T) {
 		}
 	}
 
-	expect("votes at an earlier level", 0, vote(all[0], testTime), vote(all[1], testTime))
-	state.Set([]byte(levelRecord), Encode(Level{Number: LevelClockCorrections}))
-
 	const lie = testTime - 365*dayLength
-	forged, backdated := vote(all[0], lie), vote(all[1], testTime)
+	forged, backdated := all[0].voteForClock(lie), all[1].voteForClock(testTime)
 	forged.Node, backdated.Time = "n2", lie
-	expect("one node's votes", 0, vote(all[0], lie), vote(all[0], lie), forged, backdated)
+	expect("one node's votes", 0, all[0].voteForClock(lie), all[0].voteForClock(lie), forged, backdated)
 
-	expect("a second node's vote", 1, vote(all[1], testTime))
-	expect("replayed votes", 1, vote(all[0], lie), vote(all[1], testTime), vote(all[2], testTime))
+	expect("a second node's vote", 1, all[1].voteForClock(testTime))
+	expect("replayed votes", 1, all[0].voteForClock(lie), all[1].voteForClock(testTime), all[2].voteForClock(testTime))
 	if got := state.intent(t).Time; got != testTime {
 		t.Errorf("the time is set back to %d, want the honest node's %d", got, testTime)
 	}
 }
 
+// correctClocksTwice sets the clocks back by nine days and by one. It returns how many days each recorded error reached.
+func correctClocksTwice(t *testing.T, level uint32) string {
+	m := newStateAtLevel(level)
+	m.setClocksBack(t, testTime+9*dayLength, testTime)
+	m.setClocksBack(t, testTime+dayLength, testTime)
+
+	days := map[uint32]float64{}
+	for number, reached := range must(State{m}.Clock()).Reached {
+		days[number] = float64(reached-testTime) / float64(dayLength)
+	}
+	return fmt.Sprint(days)
+}
+
 func TestClockCorrectionsRecordHowFarEachErrorWent(t *testing.T) {
-	for level, want := range map[uint32]string{
-		LevelClockCorrections:   "map[]",
-		account.LevelErrorDates: fmt.Sprint(map[int]account.Time{1: testTime + 9*dayLength, 2: testTime + dayLength}),
-	} {
-		m := memory{levelRecord: Encode(Level{Number: level})}
-		m.setClocksBack(t, testTime+9*dayLength, testTime)
-		m.setClocksBack(t, testTime+dayLength, testTime)
-		if got := fmt.Sprint(must(State{m}.Clock()).Reached); got != want {
-			t.Errorf("at level %d: %s, want %s", level, got, want)
-		}
+	if got := correctClocksTwice(t, account.NewestLevel); got != "map[1:9 2:1]" {
+		t.Error(got)
 	}
 }
 
@@ -89,7 +93,7 @@ func (m memory) setClocksBack(t *testing.T, from, to account.Time) {
 
 func TestClockCorrectionNeitherRevivesNorProlongsProposals(t *testing.T) {
 	const hour = dayLength / 24
-	m, operators := foundedAtLevel(t, LevelClockCorrections)
+	m, operators := founded(t)
 	propose := func(name string, now account.Time) {
 		t.Helper()
 		q := &Propose{ID: idOf(name), By: "alice", Until: now + dayLength, Act: sevenDays}
@@ -134,7 +138,7 @@ func TestClockCorrectionNeitherRevivesNorProlongsProposals(t *testing.T) {
 }
 
 func TestClockCorrectionNeitherRevivesNorProlongsPermissionsToJoin(t *testing.T) {
-	m, operators := foundedAtLevel(t, LevelClockCorrections)
+	m, operators := founded(t)
 	expired, valid := [32]byte{1}, [32]byte{2}
 	m[tokenKey(expired)] = Encode(token{Expires: wrongTime - 1})
 	m[tokenKey(valid)] = Encode(token{Expires: wrongTime + dayLength})

@@ -7,6 +7,8 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
+	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -16,6 +18,28 @@ import (
 
 // memory is a state in a map: the disk's stand-in for a machine's tests.
 type memory map[string][]byte
+
+// newState returns a state that has nothing but the newest feature level. It has no operators, so acts need no proposal.
+func newState() memory { return newStateAtLevel(account.NewestLevel) }
+
+// newStateAtLevel is newState for the tests of replay and upgrades.
+func newStateAtLevel(level uint32) memory {
+	m := memory{}
+	m.setLevel(level)
+	return m
+}
+
+// setLevel stores a feature level in the form that the releases of that level have written.
+func (m memory) setLevel(level uint32) {
+	switch level {
+	case 0:
+		delete(m, levelRecord)
+	case 1:
+		m[levelRecord] = Encode(true)
+	default:
+		m[levelRecord] = Encode(Level{Number: level})
+	}
+}
 
 func (m memory) Get(key []byte) ([]byte, error) { return m[string(key)], nil }
 func (m memory) Set(key, value []byte)          { m[string(key)] = bytes.Clone(value) }
@@ -74,6 +98,7 @@ func TestAClusterIsFoundedOnce(t *testing.T) {
 	m := memory{}
 	first := Command{Found: &Found{
 		Cluster: Cluster{ID: "one"}, Keys: []hsm.SealedKey{{Name: hsm.KeyCode, Version: 1}}, Member: Member{ID: "n1"},
+		Level: &Level{Number: account.NewestLevel},
 	}}
 	if got := m.apply(t, first); got != account.Done {
 		t.Fatalf("founding: %v", got)
@@ -87,34 +112,67 @@ func TestAClusterIsFoundedOnce(t *testing.T) {
 	}
 }
 
-func TestAJoinTokenLetsOneNodeInOnce(t *testing.T) {
-	hash := sha256.Sum256([]byte("secret"))
-	admitAt := func(now account.Time, id string) Command {
-		return Command{Time: now, Admit: &Admit{Token: hash, Member: Member{ID: id, ClusterAddr: "127.0.0.1:1"}}}
+func TestAnApprovalLetsOneNodeInOnce(t *testing.T) {
+	member := Member{ID: "n2", ClusterAddr: "127.0.0.1:1"}
+	admitAt := func(now account.Time) Command {
+		return Command{Time: now, Admit: &Admit{Token: JoinHash(member, nil), Member: member}}
 	}
-	m := memory{}
-	if got := m.apply(t, admitAt(1, "n2")); got != account.NotFound {
-		t.Errorf("without a token: %v, want not found", got)
+	m := newState()
+	if got := m.apply(t, admitAt(1)); got != account.NotFound {
+		t.Errorf("without an approval: %v, want not found", got)
 	}
-	m.apply(t, Command{AddToken: &AddToken{Hash: hash, Expires: 100}})
-	if got := m.apply(t, admitAt(101, "n2")); got != account.NotFound {
-		t.Errorf("after the token's end: %v, want not found", got)
+
+	m.apply(t, Command{ApproveNode: &ApproveNode{Member: member, Until: 100}})
+	if got := maps.Clone(m).apply(t, admitAt(101)); got != account.NotFound {
+		t.Errorf("after the approval's end: %v, want not found", got)
 	}
-	if got := m.apply(t, admitAt(100, "n2")); got != account.Done {
+	if got := m.apply(t, admitAt(100)); got != account.Done {
 		t.Errorf("in time: %v, want done", got)
 	}
-	if got := m.apply(t, admitAt(100, "n3")); got != account.NotFound {
-		t.Errorf("a second node with the token: %v, want not found", got)
+
+	second := admitAt(100)
+	second.Admit.Member.ID = "n3"
+	if got := m.apply(t, second); got != account.NotFound {
+		t.Errorf("a second node with the approval: %v, want not found", got)
+	}
+}
+
+// No node proposes an AddToken, but a compromised one can, and a leader of the last release commits it. A node that
+// didn't know the command could no longer follow that leader.
+func TestAJoinTokenIsLoggedAndRefusedWithoutStoppingTheNode(t *testing.T) {
+	type fields = map[int]any
+	hash := sha256.Sum256([]byte("secret"))
+	command := encode(aboutCluster, fields{3: "n2", 12: fields{1: hash, 2: dayLength}})
+	m, _ := founded(t)
+	before := maps.Clone(m)
+
+	var machine Machine
+	if err := machine.Check(command, "", 0); err != nil {
+		t.Fatalf("a follower refuses the leader's entry: %v", err)
+	}
+	applied, err := machine.Apply(m, command)
+	if err != nil {
+		t.Fatalf("the node stops: %v", err)
+	}
+	applied.Finish(0)
+
+	const want = "create-join-token refused-by-policy expires 1970-01-02T00:00:00Z"
+	entry := applied.Entries[0]
+	if got := entry.Operation + " " + entry.Outcome + " " + entry.Detail; got != want {
+		t.Errorf("the entry is %q, want %q", got, want)
+	}
+	if !m.equal(before) {
+		t.Error("the state has changed")
 	}
 }
 
 func TestANodeIDIsNeverGivenAgain(t *testing.T) {
-	hash := sha256.Sum256([]byte("secret"))
+	member := Member{ID: "n2"}
 	admitN2 := func(m memory) account.Outcome {
-		m.apply(t, Command{AddToken: &AddToken{Hash: hash, Expires: 100}})
-		return m.apply(t, Command{Admit: &Admit{Token: hash, Member: Member{ID: "n2"}}})
+		m.apply(t, Command{ApproveNode: &ApproveNode{Member: member, Until: 100}})
+		return m.apply(t, Command{Admit: &Admit{Token: JoinHash(member, nil), Member: member}})
 	}
-	m := memory{}
+	m := newState()
 	if got := admitN2(m); got != account.Done {
 		t.Fatalf("admitting: %v", got)
 	}
@@ -137,25 +195,27 @@ func TestANodeIDIsNeverGivenAgain(t *testing.T) {
 	}
 }
 
-// TestNoLeaderDatesActsBack: the proposal ended 29 days ago. A node that replays old commands decides them as before.
+// approveBackdated has two operators approve a proposal that ended 29 days ago, in commands that are dated back.
+// It returns the outcome and the days of retention, which the act would set to 7.
+func approveBackdated(t *testing.T, level uint32) string {
+	m, c := foundedAtLevel(t, level)
+	p := m.propose(t, "one", sevenDays)
+	m.apply(t, Command{Time: 30 * dayLength, Remark: &Remark{Text: "a month later"}})
+
+	m.approve(t, c, "alice", p)
+	outcome := m.approve(t, c, "bob", p)
+	return fmt.Sprintf("%v, %d days", outcome, m.keepDays(t))
+}
+
 func TestNoLeaderDatesActsBack(t *testing.T) {
-	for strict, want := range map[bool]account.Outcome{true: account.Ended, false: account.Done} {
-		m, c := founded(t)
-		if !strict {
-			m.Delete([]byte(levelRecord))
-		}
-		p := m.propose(t, "one", sevenDays)
-		m.apply(t, Command{Time: 30 * dayLength, Remark: &Remark{Text: "a month later"}})
-		m.approve(t, c, "alice", p)
-		if got := m.approve(t, c, "bob", p); got != want || (m.keepDays(t) == 7) == strict {
-			t.Errorf("new rules %v: %v, want %v", strict, got, want)
-		}
+	if got := approveBackdated(t, account.NewestLevel); got != "ended, 0 days" {
+		t.Error(got)
 	}
 }
 
 func TestAnUnknownCommandStopsTheNode(t *testing.T) {
 	var machine Machine
-	founded := memory{clusterRecord: Encode(Cluster{ID: "one"})}
+	m, _ := founded(t)
 	for name, command := range map[string][]byte{
 		"empty":          {},
 		"kind":           []byte("z"),
@@ -165,7 +225,7 @@ func TestAnUnknownCommandStopsTheNode(t *testing.T) {
 		"account, empty": {aboutAccount, 0xa0},
 		"log, empty":     (&LogCommand{}).Encode(),
 	} {
-		if _, err := machine.Apply(founded, command); err == nil {
+		if _, err := machine.Apply(m, command); err == nil {
 			t.Errorf("%s: was applied", name)
 		}
 	}
@@ -258,6 +318,7 @@ func TestCheckRefusesWhatNoNodeSends(t *testing.T) {
 		"an epoch after nothing":        cluster(Command{Restore: &Restore{epochWith("n1", "x")}}),
 		"another node's key":            cluster(Command{PublishDay: &PublishDay{Node: "n2", Key: good}}),
 		"no key that can be sealed to":  cluster(Command{PublishDay: &PublishDay{Node: "n1", Key: bad}}),
+		"another node's versions":       cluster(Command{HoldKeys: &HoldKeys{Node: "n2"}}),
 		"the end of another's key":      cluster(Command{DestroyDay: &DestroyDay{Node: "n2"}}),
 		"policy out of bounds":          cluster(Command{SetPolicy: &SetPolicy{Policy: account.Policy{MaxCredentials: 255}}}),
 		"retention out of bounds":       cluster(Command{SetRetention: &SetRetention{Retention{KeepDays: -1}}}),
@@ -274,7 +335,7 @@ func TestCheckRefusesWhatNoNodeSends(t *testing.T) {
 
 func TestARefusalsEntry(t *testing.T) {
 	var machine Machine
-	applied, err := machine.Apply(memory{}, (&Command{
+	applied, err := machine.Apply(newState(), (&Command{
 		Time: 1, Actor: "web", Node: "n1", Refuse: &Refuse{Subject: "GET /v1/cluster", Outcome: account.RefusedByPolicy, Coalesced: 7},
 	}).Encode())
 	if err != nil || len(applied.Entries) != 1 {
@@ -296,7 +357,7 @@ func TestCheckedCommandsAreKeptUntilTheyAreApplied(t *testing.T) {
 	if _, found := machine.decoded.Find(command); !found {
 		t.Error("it has to be decoded again")
 	}
-	if _, err := machine.Apply(memory{}, command); err != nil {
+	if _, err := machine.Apply(newState(), command); err != nil {
 		t.Fatal(err)
 	}
 	if _, found := machine.decoded.Find(command); found {

@@ -35,7 +35,7 @@ func orderedFound(t *testing.T, signers ...string) *Found {
 	}
 	return &Found{
 		Cluster: Cluster{ID: "one", TrustDomain: "bank", Safe: create.Safe}, Member: create.Nodes[0].FirstMember(), Roster: roster,
-		Level: &Level{Number: Known}, Order: order, SafeLabel: create.SafeLabel(),
+		Level: &Level{Number: account.NewestLevel}, Order: order, SafeLabel: create.SafeLabel(),
 	}
 }
 

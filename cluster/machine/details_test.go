@@ -11,31 +11,39 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-func TestActsNameTheirAuthorityAndChangesFromLevel6(t *testing.T) {
-	for _, level := range []uint32{5, LevelAuditDetails} {
-		m, council := foundedAtLevel(t, level)
-		p := m.propose(t, "one", Command{SetUpTenant: exampleSetup()})
-		entries := m.approveAndListEntries(t, council, p)
-		for _, entry := range entries {
-			hasAuthority := strings.HasSuffix(entry, "proposal "+p.ID+", proposed by "+p.By+", approved by alice bob")
-			if hasAuthority != (level == LevelAuditDetails && !strings.HasPrefix(entry, "set-policy")) {
-				t.Errorf("level %d: %s", level, entry)
-			}
+// expectAuditDetails checks whether the entries of an act name its proposal and each changed setting.
+func expectAuditDetails(t *testing.T, level uint32, want bool) {
+	m, council := foundedAtLevel(t, level)
+	p := m.propose(t, "one", Command{SetUpTenant: exampleSetup()})
+	entries := m.approveAndListEntries(t, council, p)
+
+	for _, entry := range entries {
+		hasAuthority := strings.HasSuffix(entry, "proposal "+p.ID+", proposed by "+p.By+", approved by alice bob")
+		isJSON := strings.HasPrefix(entry, "set-policy")
+		if hasAuthority != (want && !isJSON) {
+			t.Errorf("level %d: %s", level, entry)
 		}
-		if slices.ContainsFunc(entries, func(e string) bool { return strings.HasPrefix(e, audit.OpChangePolicy) }) != (level == LevelAuditDetails) {
-			t.Errorf("level %d: %q", level, entries)
-		}
+	}
+	if slices.ContainsFunc(entries, func(e string) bool { return strings.HasPrefix(e, audit.OpChangePolicy) }) != want {
+		t.Errorf("level %d: %q", level, entries)
 	}
 }
 
+func TestActsNameTheirAuthorityAndChanges(t *testing.T) {
+	expectAuditDetails(t, account.NewestLevel, true)
+}
+
+// logLongRemark returns how many entries a remark leaves that is twice as long as a detail may be.
+func logLongRemark(t *testing.T, level uint32) string {
+	m, _ := foundedAtLevel(t, level)
+	long := Command{Remark: &Remark{Text: strings.Repeat("x", 2*audit.MaxDetail)}}
+	return fmt.Sprint(len(must(new(Machine).Apply(m, long.Encode())).Entries))
+}
+
 // The rule is the same for all commands, so any one shows it.
-func TestLongDetailsContinueFromLevel6(t *testing.T) {
-	for level, want := range map[uint32]int{5: 1, LevelAuditDetails: 3} {
-		m, _ := foundedAtLevel(t, level)
-		long := Command{Remark: &Remark{Text: strings.Repeat("x", 2*audit.MaxDetail)}}
-		if applied, err := (&Machine{}).Apply(m, long.Encode()); err != nil || len(applied.Entries) != want {
-			t.Errorf("level %d: %d entries, want %d; %v", level, len(applied.Entries), want, err)
-		}
+func TestLongDetailsContinue(t *testing.T) {
+	if got := logLongRemark(t, account.NewestLevel); got != "3" {
+		t.Errorf("%s entries, want 3", got)
 	}
 }
 
@@ -59,7 +67,7 @@ func TestCountryIsLoggedOnlyByPolicy(t *testing.T) {
 }
 
 func TestKeptNamesEndOnTime(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelAuditDetails)
+	m, _ := founded(t)
 	erased := 30_000 * dayLength
 	for tenant, days := range map[string]uint16{"acme": 10, "acme-2": 20, "forgets": 0} {
 		m[policyPrefix+tenant] = Encode(account.Policy{LogPolicy: account.LogPolicy{KeepNamesDays: days}})

@@ -11,7 +11,7 @@ import (
 )
 
 func TestDrillCountsOnlyOnceAndFromAKnownSafe(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelDrills-1)
+	m, _ := founded(t)
 	approved, _ := m.storeFirstSafe(t)
 	second, _ := newSafe(t)
 	basis := must(State{m}.RestoreBasis())
@@ -33,10 +33,6 @@ func TestDrillCountsOnlyOnceAndFromAKnownSafe(t *testing.T) {
 		q.Signature, q.Voucher = signWith(t, second, q.Text("one")), signWith(t, by, q.VoucherText("one"))
 		return Command{ReportSafe: q}
 	}
-
-	expect(drill(approved, 1, ""), account.RefusedByPolicy)
-	expect(vouch(approved), account.RefusedByPolicy)
-	m.apply(t, Command{Raise: &Level{Number: LevelDrills}})
 
 	expect(vouch(second), account.BadSignature)
 	expect(drill(second, 1, ""), account.BadSignature)

@@ -28,8 +28,12 @@ type splitCluster struct {
 }
 
 func newSplitCluster(t *testing.T) *splitCluster {
+	return newSplitClusterAtLevel(t, account.NewestLevel)
+}
+
+func newSplitClusterAtLevel(t *testing.T, level uint32) *splitCluster {
 	x := &splitCluster{t: t, key: must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), signers: []string{"alice", "bob"}}
-	x.former, x.operators = lost(t)
+	x.former, x.operators = lostAtLevel(t, level)
 	x.restored = lastNode{maps.Clone(x.former.memory), x.former.head}
 	x.act = BeginEpoch{
 		Number: 2, Tree: "2026", Size: 300, Root: [32]byte{7}, Off: 5, StopsFormer: true, Transport: []byte("key"),
@@ -106,9 +110,13 @@ func TestNoticeStopsOnlyWithEveryProof(t *testing.T) {
 	}
 }
 
-// The state has feature level 1, like the oldest backups.
 func TestRestoredNodeCountersignsOnceAfterTheCommit(t *testing.T) {
-	x := newSplitCluster(t)
+	newSplitCluster(t).expectOneCountersignature()
+}
+
+// expectOneCountersignature restores the cluster, and checks that its node countersigns then, and only once.
+func (x *splitCluster) expectOneCountersignature() {
+	t := x.t
 	x.replaceOperators(x.restored)
 	x.signers = []string{"dora", "emil"}
 	notice, _ := x.makeNotice()
@@ -149,8 +157,6 @@ func TestResumeNeedsEnoughOperatorsAndUndoesOneRestore(t *testing.T) {
 		}
 	}
 
-	resume(account.RefusedByPolicy, "alice", "bob")
-	x.former.apply(t, Command{Raise: &Level{Number: levelResumeFormer}})
 	resume(account.BadSignature, "alice", "alice")
 	resume(account.Done, "alice", "carol")
 

@@ -17,8 +17,10 @@ type lastNode struct {
 
 func (m lastNode) LogHead() LogHead { return m.head }
 
-func lost(t *testing.T) (lastNode, council) {
-	m, c := founded(t)
+func lost(t *testing.T) (lastNode, council) { return lostAtLevel(t, account.NewestLevel) }
+
+func lostAtLevel(t *testing.T, level uint32) (lastNode, council) {
+	m, c := foundedAtLevel(t, level)
 	for _, id := range []string{"n1", "n2", "n3"} {
 		m.Set([]byte(memberPrefix+id), Encode(Member{ID: id, Joined: true, IdentityKey: []byte(id), LogKey: []byte(id)}))
 	}
@@ -140,7 +142,7 @@ func TestANewEpochSaysHowManyEntriesAreLost(t *testing.T) {
 }
 
 func TestAccountsAreReadAsTheyAreInTheEpoch(t *testing.T) {
-	m := memory{}
+	m := newState()
 	m.enrol(t, "ann", 1)
 	m.Set([]byte(epochRecord), Encode(account.Epoch{Number: 2, Gap: dayLength}))
 	read := func() *account.State {
@@ -209,7 +211,6 @@ func TestARestoreBringsNoFormerSafeBack(t *testing.T) {
 	m, c := founded(t)
 	m.Set([]byte(clusterRecord), Encode(Cluster{ID: "one", Safe: []byte("stolen")}))
 	safe := m.rotate(t, c, 2)
-	m.apply(t, Command{Raise: &Level{Number: 2}})
 	records, err := State{m}.Revised(&Roster{}, []uint32{1, 2, 3})
 	if err != nil {
 		t.Fatal(err)
@@ -220,25 +221,26 @@ func TestARestoreBringsNoFormerSafeBack(t *testing.T) {
 	}
 }
 
+// deleteAfterRestore begins the wait for an account's deletion, and restores the cluster. It returns the outcome of the
+// deletion when that wait would be over.
+func deleteAfterRestore(t *testing.T, level uint32) string {
+	m, c := lostAtLevel(t, level)
+	m.enrol(t, "ann", 1)
+	remove := &account.Command{Time: 2, Tenant: "acme", Account: "ann", Strict: true, Delete: &account.Delete{}}
+	must(new(Machine).Apply(m, EncodeAccount(remove))).Finish(0)
+
+	act := BeginEpoch{
+		Number: 2, Tree: "2026", Size: 300, Root: [32]byte{7}, Off: 5, Member: Member{ID: "n4"}, Transport: []byte("key"),
+	}
+	m.restore(t, m.order(t, c, act, "alice", "bob"), 9)
+
+	remove.Time = 8 * dayLength
+	return must(State{m}.Decide(remove)).Result.Outcome.String()
+}
+
 // The owner may have stopped the removal since the backup, and isn't told of a wait that begins again by itself.
 func TestARestoreEndsTheRemovalOfAnAccount(t *testing.T) {
-	for level, want := range map[uint32]account.Outcome{1: account.Done, 2: account.NotYet} {
-		m, c := lost(t)
-		m.Set([]byte(levelRecord), Encode(Level{Number: level}))
-		m.enrol(t, "ann", 1)
-		remove := &account.Command{Time: 2, Tenant: "acme", Account: "ann", Strict: true, Delete: &account.Delete{}}
-		applied, err := (&Machine{}).Apply(m, EncodeAccount(remove))
-		if err != nil {
-			t.Fatal(err)
-		}
-		applied.Finish(0)
-		act := BeginEpoch{
-			Number: 2, Tree: "2026", Size: 300, Root: [32]byte{7}, Off: 5, Member: Member{ID: "n4"}, Transport: []byte("key"),
-		}
-		m.restore(t, m.order(t, c, act, "alice", "bob"), 9)
-		remove.Time = 8 * dayLength
-		if d, err := (State{m}).Decide(remove); err != nil || d.Result.Outcome != want {
-			t.Errorf("level %d: %v, %v; want %v", level, d.Result.Outcome, err, want)
-		}
+	if got := deleteAfterRestore(t, account.NewestLevel); got != account.NotYet.String() {
+		t.Error(got)
 	}
 }

@@ -10,25 +10,16 @@ import (
 
 var exampleImage = Image{Version: "20270131.093000", Folder: "http://files.example/a", Kernel: strings.Repeat("a", 64), Root: strings.Repeat("b", 64)}
 
-func TestImageWaitsForItsLevelAndOneOperatorCancelsIt(t *testing.T) {
+func TestImageIsCancelledByOneOperator(t *testing.T) {
 	m, c := founded(t)
-	approve := func(id string) account.Outcome {
-		p := m.propose(t, id, approveExample)
-		m.approve(t, c, "alice", p)
-		return m.approve(t, c, "bob", p)
-	}
 	expect := func(want Image) {
 		t.Helper()
 		if got, err := (State{m}).ApprovedImage(); err != nil || got.Image != want {
 			t.Errorf("the approved image is %+v, want %+v: %v", got, want, err)
 		}
 	}
-	if got := approve("early"); got != account.RefusedByPolicy {
-		t.Errorf("below its level: %v", got)
-	}
-	expect(Image{})
-	m.Set([]byte(levelRecord), Encode(Level{Number: LevelImages}))
-	approve("in time")
+
+	m.carryOut(t, c, "approve", approveExample)
 	expect(exampleImage)
 	m.approve(t, c, "carol", m.propose(t, "cancel", cancelImage))
 	expect(Image{})
@@ -72,7 +63,6 @@ func (m memory) replay(t *testing.T, c council, earlier Proposal) {
 // A node shows operators a proposal that it never opens, and keeps their signatures. They approve the image at another node.
 func TestImageStaysCancelledDespiteWithheldSignatures(t *testing.T) {
 	m, c := founded(t)
-	m.apply(t, Command{Raise: &Level{Number: LevelImages}})
 	withheld := maps.Clone(m).propose(t, "withheld", approveExample)
 	done, open := m.propose(t, "done", approveExample), m.propose(t, "open", approveExample)
 	m.replay(t, c, done)
@@ -90,7 +80,6 @@ func TestImageNeedsNewSignaturesAfterARestore(t *testing.T) {
 	for _, moment := range []string{"before the proposal", "while it is open", "after the approval"} {
 		t.Run(moment, func(t *testing.T) {
 			m, c := lost(t)
-			m.apply(t, Command{Raise: &Level{Number: LevelImages}})
 			backups := map[string]memory{"before the proposal": maps.Clone(m.memory)}
 			p := m.propose(t, "update", approveExample)
 			backups["while it is open"] = maps.Clone(m.memory)

@@ -21,7 +21,7 @@ func newKeySet(t *testing.T, safe *ecdsa.PrivateKey, version uint32) *DeliverKey
 }
 
 func TestKeySetNeedsOperatorsAndTheSafeAtEachStep(t *testing.T) {
-	m, c := foundedAtLevel(t, LevelKeySets-1)
+	m, c := founded(t)
 	safe, public := newSafe(t)
 	other, _ := newSafe(t)
 	m.Delete([]byte(memberPrefix)) // so that no member has to confirm the keys
@@ -38,8 +38,6 @@ func TestKeySetNeedsOperatorsAndTheSafeAtEachStep(t *testing.T) {
 		command    Command
 		want       account.Outcome
 	}{
-		{"below the level", true, rotate(RotateKey{Version: 2, All: true}), account.RefusedByPolicy},
-		{"the level rises", false, Command{Raise: &Level{Number: LevelKeySets}}, account.Done},
 		{"keys that nobody has approved", false, Command{DeliverKeySet: newKeySet(t, safe, 2)}, account.NotFound},
 		{"the safe was stolen too", true, rotate(RotateKey{Version: 2, All: true, Stolen: []string{"n4"}}), account.RefusedByPolicy},
 		{"a rotation", true, rotate(RotateKey{Version: 2, All: true}), account.Done},
@@ -81,7 +79,7 @@ func TestKeySetNeedsOperatorsAndTheSafeAtEachStep(t *testing.T) {
 }
 
 func TestStolenNodeMustBeRemovedBeforeTheRotation(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelKeySets)
+	m, _ := founded(t)
 	_, safe := newSafe(t)
 	for _, isRemoved := range []bool{false, true} {
 		m.Set([]byte(memberPrefix+"n3"), Encode(Member{ID: "n3", Joined: true, Retired: isRemoved}))

@@ -27,7 +27,7 @@ func (m memory) applyAndListDetails(t *testing.T, c Command) map[string]string {
 }
 
 func TestLabelsAreSignedLoggedAndStored(t *testing.T) {
-	m, c := foundedAtLevel(t, LevelModuleLabels)
+	m, c := founded(t)
 	member, transport := Member{ID: "n2"}, []byte("transport")
 	p := m.propose(t, "one", Command{ApproveNode: &ApproveNode{Member: member, Transport: transport, Until: dayLength, Labels: softwareLabels}})
 	if !strings.Contains(p.Text, "\nmodule kind: software") || !strings.Contains(p.Text, "\nmodule proof: reported by the node") {
@@ -53,18 +53,16 @@ func (m memory) storeDelivery(node string, transport []byte) {
 	m.Set([]byte(deliveryPrefix+node), Encode(Deliver{Node: node, Recipient: sha256.Sum256(transport), Keys: []byte("keys"), Version: 1}))
 }
 
-func TestLabelsAreRefusedTooEarlyOrIfTheTextWouldHideThem(t *testing.T) {
+func TestLabelsAreRefusedIfTheTextWouldHideThem(t *testing.T) {
 	for _, x := range []struct {
-		name  string
-		level uint32
-		act   ApproveNode
+		name string
+		act  ApproveNode
 	}{
-		{"level 5", LevelModuleLabels - 1, ApproveNode{Labels: softwareLabels}},
-		{"an unknown kind", LevelModuleLabels, ApproveNode{Labels: &ModuleLabels{Kind: "quantum", Proof: ProofReported}}},
-		{"no proof", LevelModuleLabels, ApproveNode{Labels: &ModuleLabels{Kind: KindHardware}}},
-		{"inside the member", LevelModuleLabels, ApproveNode{Member: Member{Labels: softwareLabels}}},
+		{"an unknown kind", ApproveNode{Labels: &ModuleLabels{Kind: "quantum", Proof: ProofReported}}},
+		{"no proof", ApproveNode{Labels: &ModuleLabels{Kind: KindHardware}}},
+		{"inside the member", ApproveNode{Member: Member{Labels: softwareLabels}}},
 	} {
-		m, _ := foundedAtLevel(t, x.level)
+		m, _ := founded(t)
 		propose := &Propose{ID: idOf("one"), Until: dayLength, By: "alice", Act: Command{ApproveNode: &x.act}}
 		if got := m.apply(t, Command{Propose: propose}); got != account.RefusedByPolicy {
 			t.Errorf("%s: %v", x.name, got)
@@ -133,7 +131,7 @@ func TestSoftwareIsRecognisedByMakerAndModel(t *testing.T) {
 }
 
 func TestASafeInSoftwareIsNeverForgotten(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelModuleLabels)
+	m, _ := founded(t)
 	present, err := State{m}.Safe()
 	if err != nil {
 		t.Fatal(err)

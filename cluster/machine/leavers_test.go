@@ -22,7 +22,7 @@ func TestLeaversAreNotErasedInTheWeekAfterARestore(t *testing.T) {
 		{"after the week", restored, 10 * dayLength, true},
 		{"after a restore with a clock far ahead", account.Epoch{Number: 2, Gap: 999 * dayLength}, 3 * dayLength, true},
 	} {
-		m := memory{}
+		m := newState()
 		m.Set([]byte(epochRecord), Encode(c.epoch))
 		m.Set(dueKey(leaverPrefix, 2*dayLength, &account.Command{Tenant: "acme", Account: "ann"}), []byte{})
 

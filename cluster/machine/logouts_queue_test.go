@@ -52,7 +52,7 @@ func TestLogoutQueueListsTheMostUrgentFirst(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			state := memory{}
+			state := newState()
 			for _, logout := range want {
 				logout.addTo(state)
 			}
@@ -66,7 +66,7 @@ func TestLogoutQueueListsTheMostUrgentFirst(t *testing.T) {
 }
 
 func TestLogoutQueueHidesNothingBehindFailingLogouts(t *testing.T) {
-	state := memory{}
+	state := newState()
 	for i := range 500 {
 		queuedLogout{sid: fmt.Sprint("failing", i), steps: failedTry}.addTo(state)
 	}
@@ -80,7 +80,7 @@ func TestLogoutQueueHidesNothingBehindFailingLogouts(t *testing.T) {
 }
 
 func TestLogoutQueueMeasuresTheOldestLogoutThatWasNeverAccepted(t *testing.T) {
-	state := memory{}
+	state := newState()
 	queuedLogout{sid: "repeat", steps: failedRepeat}.addTo(state)
 	queuedLogout{sid: "paused", queued: 3, took: 20, steps: rejectedTry}.addTo(state)
 	queuedLogout{sid: "new", queued: 19}.addTo(state)

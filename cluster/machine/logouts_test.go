@@ -18,7 +18,7 @@ type logoutQueue struct {
 }
 
 func newLogoutQueue(t *testing.T) *logoutQueue {
-	q := &logoutQueue{t: t, state: memory{}}
+	q := &logoutQueue{t: t, state: newState()}
 	q.add("wiki", "s.1")
 	q.ref = q.listDue(testTime)[0].LogoutRef
 	return q
@@ -127,7 +127,6 @@ func TestLogoutsOfADeadClientHideNoOthers(t *testing.T) {
 
 func TestLogoutOutlivesItsErasedAccountAndIsNoNotice(t *testing.T) {
 	m := outboxOf(t)
-	m.Set([]byte(levelRecord), Encode(Level{Number: account.LevelLogouts}))
 	m.Set([]byte(applicationsKey("acme", "ann")), Encode(account.ApplicationSessions{
 		List:        []account.ApplicationSession{{Client: "wiki", SID: "s.1"}},
 		Unreachable: []account.UnreachableApplication{{Name: "Git"}},
@@ -165,7 +164,6 @@ func TestLogoutRecordsKeepTheirBytes(t *testing.T) {
 
 func TestLogoutFollowsAWaivedAccountsLinkToAnotherPerson(t *testing.T) {
 	m, _ := founded(t)
-	m.apply(t, Command{Raise: &Level{Number: Known}})
 	m.Set([]byte(policyPrefix+"acme"), Encode(account.Policy{ManagedPolicy: account.ManagedPolicy{Managed: true}}))
 	m.actOn(t, "ann", account.Command{Create: &account.Create{Person: &account.SetPerson{ID: "id-1"}}})
 	m.Set([]byte(applicationsKey("acme", "ann")), Encode(account.ApplicationSessions{

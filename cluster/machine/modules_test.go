@@ -52,41 +52,32 @@ func TestCheckDistinctModulesRefusesOnlyPresentOnes(t *testing.T) {
 	}
 }
 
-func TestANodeNeedsAModuleOfItsOwnFromLevel6(t *testing.T) {
-	for level, refusal := range map[uint32]account.Outcome{LevelModuleLabels - 1: account.Done, LevelModuleLabels: account.RefusedByPolicy} {
-		m, c := foundedAtLevel(t, level)
-		_, safe := m.storeFirstSafe(t)
-		m.Set([]byte(safeLabelKey(safe)), Encode(SafeLabel{Kind: KindHardware, TPMSerial: "safe"}))
-		m.storeMember(Member{ID: "n1", Module: chipModule, Serial: "present", Joined: true})
-		m.storeMember(Member{ID: "n2", Module: chipModule, Serial: "removed", Joined: true, Retired: true})
-		for _, x := range []struct {
-			member Member
-			want   account.Outcome
-		}{
-			{Member{ID: "clone", Module: chipModule, Serial: "present"}, refusal},
-			{Member{ID: "again", Module: chipModule, Serial: "removed"}, account.Done},
-			{Member{ID: "twin", Module: chipModule, Serial: "removed"}, refusal}, // of the open admission above
-			{Member{ID: "key", Module: networkModule, IdentityKey: safe}, refusal},
-			{Member{ID: "tpm", Module: chipModule, Serial: "safe"}, refusal},
-			{Member{ID: "part", Module: networkModule, Serial: "safe"}, account.Done},
-		} {
-			if got := m.approveMember(t, c, x.member); got != x.want {
-				t.Errorf("level %d, node %s: %v, want %v", level, x.member.ID, got, x.want)
-			}
+// expectSharedModules approves nodes with and without a module of their own. refusal is the outcome for the latter.
+func expectSharedModules(t *testing.T, level uint32, refusal account.Outcome) {
+	m, c := foundedAtLevel(t, level)
+	_, safe := m.storeFirstSafe(t)
+	m.Set([]byte(safeLabelKey(safe)), Encode(SafeLabel{Kind: KindHardware, TPMSerial: "safe"}))
+	m.storeMember(Member{ID: "n1", Module: chipModule, Serial: "present", Joined: true})
+	m.storeMember(Member{ID: "n2", Module: chipModule, Serial: "removed", Joined: true, Retired: true})
+	for _, x := range []struct {
+		member Member
+		want   account.Outcome
+	}{
+		{Member{ID: "clone", Module: chipModule, Serial: "present"}, refusal},
+		{Member{ID: "again", Module: chipModule, Serial: "removed"}, account.Done},
+		{Member{ID: "twin", Module: chipModule, Serial: "removed"}, refusal}, // of the open admission above
+		{Member{ID: "key", Module: networkModule, IdentityKey: safe}, refusal},
+		{Member{ID: "tpm", Module: chipModule, Serial: "safe"}, refusal},
+		{Member{ID: "part", Module: networkModule, Serial: "safe"}, account.Done},
+	} {
+		if got := m.approveMember(t, c, x.member); got != x.want {
+			t.Errorf("level %d, node %s: %v, want %v", level, x.member.ID, got, x.want)
 		}
 	}
 }
 
-func TestACloneThatWasApprovedEarlierDoesNotJoinAtLevel6(t *testing.T) {
-	m, c := foundedAtLevel(t, LevelModuleLabels-1)
-	m.storeMember(Member{ID: "n1", Module: chipModule, Serial: "7", Joined: true})
-	clone := Member{ID: "n2", Module: chipModule, Serial: "7"}
-	m.approveMember(t, c, clone)
-	m.storeDelivery("n2", nil)
-	m.apply(t, Command{Raise: &Level{Number: LevelModuleLabels}})
-	if got := m.apply(t, Command{Admit: &Admit{Token: JoinHash(clone, nil), Member: clone}}); got != account.RefusedByPolicy {
-		t.Error(got)
-	}
+func TestANodeNeedsAModuleOfItsOwn(t *testing.T) {
+	expectSharedModules(t, account.NewestLevel, account.RefusedByPolicy)
 }
 
 func TestAnOpenProposalReservesItsTPMUntilItEnds(t *testing.T) {
@@ -124,7 +115,7 @@ func TestANodeOnTheSafeCountsUntilBothAreReplaced(t *testing.T) {
 }
 
 func TestOnlyThePresentSafeLabelsItself(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelModuleLabels-1)
+	m, _ := founded(t)
 	safe, _ := m.storeFirstSafe(t)
 	other, _ := newSafe(t)
 	software := NewSafeLabel(hsm.Info{Kind: "tpm", Manufacturer: "IBM", Model: "SW   TPM", Serial: "7"})
@@ -138,8 +129,6 @@ func TestOnlyThePresentSafeLabelsItself(t *testing.T) {
 			t.Errorf("%+v: %v, want %v", label, got, want)
 		}
 	}
-	report(safe, software, account.RefusedByPolicy)
-	m.apply(t, Command{Raise: &Level{Number: LevelModuleLabels}})
 	report(other, software, account.BadSignature)
 	report(safe, software, account.Done)
 	report(safe, SafeLabel{Kind: KindHardware}, account.Exists)
@@ -149,7 +138,7 @@ func TestOnlyThePresentSafeLabelsItself(t *testing.T) {
 }
 
 func TestAnAcknowledgementCoversOnlyItsModules(t *testing.T) {
-	m, c := foundedAtLevel(t, LevelModuleLabels-1)
+	m, c := founded(t)
 	m.storeMember(Member{ID: "n1", Module: chipModule, Joined: true})
 	m.storeMember(Member{ID: "n2", Module: swtpmModule, Joined: true, Retired: true})
 	mistake := Member{ID: "n3", Module: swtpmModule} // removed before it got the keys
@@ -157,10 +146,6 @@ func TestAnAcknowledgementCoversOnlyItsModules(t *testing.T) {
 	mistake.Retired = true
 	m.storeMember(mistake)
 	acknowledge := Command{Remark: &Remark{Text: "a lab", Acknowledges: []string{"node/n2"}}}
-	if got := m.apply(t, acknowledge); got != account.RefusedByPolicy {
-		t.Errorf("below the level: %v", got)
-	}
-	m.apply(t, Command{Raise: &Level{Number: LevelModuleLabels}})
 	if _, logged := m.applyAndListDetails(t, acknowledge)["acknowledge-software"]; !logged {
 		t.Error("the log has no entry")
 	}
@@ -174,10 +159,9 @@ func TestAnAcknowledgementCoversOnlyItsModules(t *testing.T) {
 
 func TestCheckRefusesLabelsThatNoNodeSends(t *testing.T) {
 	for name, c := range map[string]Command{
-		"a safe of no kind":  {LabelSafe: &LabelSafe{}},
-		"a long serial":      {LabelSafe: &LabelSafe{Label: SafeLabel{Kind: KindHardware, TPMSerial: strings.Repeat("7", maxSerial+1)}}},
-		"a long name":        {Remark: &Remark{Acknowledges: []string{strings.Repeat("n", maxModuleName+1)}}},
-		"a founder too soon": {Found: &Found{Member: Member{Labels: softwareLabels}, Level: &Level{Number: LevelModuleLabels - 1}}},
+		"a safe of no kind": {LabelSafe: &LabelSafe{}},
+		"a long serial":     {LabelSafe: &LabelSafe{Label: SafeLabel{Kind: KindHardware, TPMSerial: strings.Repeat("7", maxSerial+1)}}},
+		"a long name":       {Remark: &Remark{Acknowledges: []string{strings.Repeat("n", maxModuleName+1)}}},
 	} {
 		if (&Machine{}).Check(c.Encode(), "", 0) == nil {
 			t.Errorf("%s passes", name)
@@ -185,19 +169,18 @@ func TestCheckRefusesLabelsThatNoNodeSends(t *testing.T) {
 	}
 }
 
-func TestRotationMakesNoNodeTheSafeFromLevel6(t *testing.T) {
-	for level, want := range map[uint32]account.Outcome{LevelModuleLabels - 1: account.Done, LevelModuleLabels: account.RefusedByPolicy} {
-		m, c := foundedAtLevel(t, level)
-		_, safe := m.storeFirstSafe(t)
-		m.storeMember(Member{ID: "n1", IdentityKey: []byte("key"), Joined: true})
-		holders, err := State{m}.KeyHolders()
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := m.propose(t, "rotate", Command{RotateKey: &RotateKey{Version: 2, Safe: []byte("key"), Was: safe, Nodes: holders}})
-		m.approve(t, c, "alice", p)
-		if got := m.approve(t, c, "bob", p); got != want {
-			t.Errorf("level %d: %v, want %v", level, got, want)
-		}
+// makeNodeTheSafe returns the outcome of a rotation whose new safe has the key of a member.
+func makeNodeTheSafe(t *testing.T, level uint32) string {
+	m, c := foundedAtLevel(t, level)
+	_, safe := m.storeFirstSafe(t)
+	m.addMember("n1")
+
+	rotation := &RotateKey{Version: 2, Safe: identityKeyOf("n1"), Was: safe, Nodes: must(State{m}.KeyHolders())}
+	return m.carryOut(t, c, "rotate", Command{RotateKey: rotation}).String()
+}
+
+func TestRotationMakesNoNodeTheSafe(t *testing.T) {
+	if got := makeNodeTheSafe(t, account.NewestLevel); got != account.RefusedByPolicy.String() {
+		t.Error(got)
 	}
 }

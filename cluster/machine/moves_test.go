@@ -13,7 +13,7 @@ import (
 
 // Only a node itself says where it is, and an old word of it doesn't count again.
 func TestANodeIsMovedByNobodyElse(t *testing.T) {
-	m := memory{clusterRecord: Encode(Cluster{ID: "one"})}
+	m, _ := founded(t)
 	keys := map[string]*ecdsa.PrivateKey{}
 	for _, id := range []string{"n1", "n2"} {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -19,18 +19,16 @@ func TestNodesRefuseAnInvalidSupportCase(t *testing.T) {
 	valid := SupportCase{TicketNumber: "HELP-123", CallerVerifiedBy: "call-back"}
 	for _, test := range []struct {
 		name        string
-		level       uint32
 		supportCase SupportCase
 		want        account.Outcome
 	}{
-		{"both fields", LevelSupportCases, valid, account.Done},
-		{"only a number", LevelSupportCases, SupportCase{TicketNumber: "#4711"}, account.Done},
-		{"only a check", LevelSupportCases, SupportCase{CallerVerifiedBy: "none"}, account.Done},
-		{"too early", LevelSupportCases - 1, valid, account.RefusedByPolicy},
-		{"a sentence", LevelSupportCases, SupportCase{TicketNumber: "1\nact: x"}, account.RefusedByPolicy},
-		{"an unknown check", LevelSupportCases, SupportCase{CallerVerifiedBy: "voice"}, account.RefusedByPolicy},
+		{"both fields", valid, account.Done},
+		{"only a number", SupportCase{TicketNumber: "#4711"}, account.Done},
+		{"only a check", SupportCase{CallerVerifiedBy: "none"}, account.Done},
+		{"a sentence", SupportCase{TicketNumber: "1\nact: x"}, account.RefusedByPolicy},
+		{"an unknown check", SupportCase{CallerVerifiedBy: "voice"}, account.RefusedByPolicy},
 	} {
-		m, _ := foundedWithDesk(t, test.level)
+		m, _ := foundedWithDesk(t)
 		act := Command{ResetAccounts: newActsFor("ann")[0]}
 		if got := m.proposeWithCase(t, HelpdeskPrefix+"desk", act, test.supportCase); got != test.want {
 			t.Errorf("%s: the proposal is %v, want %v", test.name, got, test.want)
@@ -39,7 +37,7 @@ func TestNodesRefuseAnInvalidSupportCase(t *testing.T) {
 }
 
 func TestApprovalCoversTheSupportCase(t *testing.T) {
-	m, _ := foundedWithDesk(t, LevelSupportCases)
+	m, _ := foundedWithDesk(t)
 	act := Command{ResetAccounts: newActsFor("ann")[0]}
 	m.proposeWithCase(t, HelpdeskPrefix+"desk", act, SupportCase{TicketNumber: "HELP-123", CallerVerifiedBy: "none"})
 	p := m.readProposal(t, "case")

@@ -3,8 +3,6 @@ package machine
 import (
 	"crypto/sha256"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -50,20 +48,28 @@ func deskPolicy() account.Policy {
 }
 
 // foundedWithDesk has the managed tenant acme, in which ann and three officers have an account with a passkey.
-func foundedWithDesk(t *testing.T, level uint32) (memory, council) {
-	t.Helper()
+func foundedWithDesk(t *testing.T) (memory, council) {
 	m, operators := founded(t)
-	m.apply(t, Command{Raise: &Level{Number: level}})
+	m.addDesk()
+	return m, operators
+}
+
+func (m memory) addDesk() {
 	m[policyPrefix+"acme"] = Encode(deskPolicy())
 	for _, name := range append([]string{"ann"}, deskOfficers...) {
-		_, key := passkeyOf(name)
-		passkey := account.Passkey{ID: "key", Handle: []byte(name), RPID: key.RPID, Algorithm: passkeytest.ES256, PublicKey: key.Point, Added: 1}
-		m[string(accountKey("acme", name))] = account.EncodeState(&account.State{
-			Version: 1, Salt: make([]byte, account.SaltSize), Created: 1, Time: 1, Keys: 1,
-			Management: account.Management{From: 1, HadFactor: true}, Passkeys: account.Passkeys{List: []account.Passkey{passkey}},
-		})
+		m.addAccountWithPasskey(name)
 	}
-	return m, operators
+}
+
+func (m memory) addAccountWithPasskey(name string) {
+	_, key := passkeyOf(name)
+	passkey := account.Passkey{
+		ID: "key", Handle: []byte(name), RPID: key.RPID, Algorithm: passkeytest.ES256, PublicKey: key.Point, Added: 1,
+	}
+	m[string(accountKey("acme", name))] = account.EncodeState(&account.State{
+		Version: 1, Salt: make([]byte, account.SaltSize), Created: 1, Time: 1, Keys: 1,
+		Management: account.Management{From: 1, HadFactor: true}, Passkeys: account.Passkeys{List: []account.Passkey{passkey}},
+	})
 }
 
 func (m memory) proposeAs(t *testing.T, by, id string, act Command) account.Outcome {
@@ -92,66 +98,8 @@ func newActsFor(name string) []*ResetAccounts {
 	}
 }
 
-// TestActIsDoneWithTwoStandingApprovalsOfOthers mixes approvals, the same signatures again, and what ends a passkey's proofs.
-func TestActIsDoneWithTwoStandingApprovalsOfOthers(t *testing.T) {
-	founded, _ := foundedWithDesk(t, levelHelpDesk)
-	done := map[string]int{}
-	for seed := range uint64(120) {
-		random, m := rand.New(rand.NewPCG(seed, 0)), maps.Clone(founded)
-		owner := []string{"ann", "ann", "olga"}[random.IntN(3)]
-		acts := newActsFor(owner)
-		act := Command{ResetAccounts: acts[random.IntN(len(acts))]}
-		if m.apply(t, act) != account.RefusedByPolicy || m.proposeAs(t, HelpdeskPrefix+"desk", "act", act) != account.Done {
-			t.Fatalf("seed %d: the act is done without a proposal, or the desk can't propose it", seed)
-		}
-		p := m.readProposal(t, "act")
-		standing, barred, lapsed := map[string]bool{}, map[string]bool{}, map[string]bool{}
-		for step := 0; step < 12 && p.Outcome == ""; step++ {
-			name := deskOfficers[random.IntN(len(deskOfficers))]
-			closePasskey := func(c account.Command) {
-				m.actOn(t, name, c)
-				barred[name], lapsed[name] = true, lapsed[name] || standing[name]
-				delete(standing, name)
-			}
-			before := slices.Clone(m[string(accountKey("acme", owner))])
-			switch suspended := []string{"", "key"}[random.IntN(2)]; random.IntN(8) {
-			case 0:
-				closePasskey(account.Command{Suspend: &account.Suspend{Credential: suspended}})
-			case 1:
-				if !barred[name] {
-					closePasskey(account.Command{Suspend: &account.Suspend{Credential: suspended}})
-					m.actOn(t, name, account.Command{Suspend: &account.Suspend{Credential: suspended, Lift: true}})
-					barred[name] = false
-				}
-			case 2:
-				if random.IntN(3) == 0 {
-					closePasskey(account.Command{Lose: &account.Lose{Device: "key"}})
-				}
-			default:
-				got := m.apply(t, Command{Decide: &Decide{ID: p.ID, Operator: name, Approve: true, Signature: signWithPasskey(t, name, p.Text)}})
-				counts := name != owner && !barred[name] && !lapsed[name]
-				if counts {
-					standing[name] = true
-				}
-				p = m.readProposal(t, "act")
-				isChanged := p.Outcome == "" && !slices.Equal(before, m[string(accountKey("acme", owner))])
-				if counts != (got == account.Done) || (p.Outcome == "done") != (len(standing) == 2) || isChanged {
-					t.Fatalf("seed %d: %s's approval is %v and the proposal %q; standing %v, barred %v, lapsed %v",
-						seed, name, got, p.Outcome, standing, barred, lapsed)
-				}
-			}
-		}
-		if p.Outcome == "done" {
-			done[act.ResetAccounts.operationName()]++
-		}
-	}
-	if len(done) != len(newActsFor("ann")) {
-		t.Errorf("the model has only carried out %v", done)
-	}
-}
-
 func TestOnlyAListedPasskeyOfAnOfficerApproves(t *testing.T) {
-	m, _ := foundedWithDesk(t, levelHelpDesk)
+	m, _ := foundedWithDesk(t)
 	policy := deskPolicy()
 	_, anotherKey := passkeyOf("olga's other key")
 	policy.Officers[0] = "olga account=olga " + anotherKey.String()
@@ -166,21 +114,26 @@ func TestOnlyAListedPasskeyOfAnOfficerApproves(t *testing.T) {
 	}
 }
 
+// changePolicyAndBack has operators set a policy that keeps only the first officers, and then deskPolicy again.
+func (m memory) changePolicyAndBack(t *testing.T, operators council, staying int) {
+	t.Helper()
+	interim := deskPolicy()
+	interim.Officers, interim.AllowImport = interim.Officers[:staying], true
+
+	for _, policy := range []account.Policy{interim, deskPolicy()} {
+		id := fmt.Sprint(m.count(proposalPrefix))
+		m.carryOut(t, operators, id, Command{SetPolicy: &SetPolicy{Tenant: "acme", Policy: policy}})
+		if got := m.readProposal(t, id).Outcome; got != "done" {
+			t.Fatalf("the change of the policy is %q", got)
+		}
+	}
+}
+
 func TestFormerListOfOfficersReopensNoProposal(t *testing.T) {
 	for staying, want := range map[int]account.Outcome{2: account.Ended, 3: account.Done} {
-		m, operators := foundedWithDesk(t, levelFormerOfficersProposalsEnd)
+		m, operators := foundedWithDesk(t)
 		m.proposeAs(t, HelpdeskPrefix+"desk", "act", Command{ResetAccounts: newActsFor("ann")[0]})
-
-		interim := deskPolicy()
-		interim.Officers, interim.AllowImport = interim.Officers[:staying], true
-		for i, policy := range []account.Policy{interim, deskPolicy()} {
-			change := m.propose(t, fmt.Sprint(i), Command{SetPolicy: &SetPolicy{Tenant: "acme", Policy: policy}})
-			m.approve(t, operators, "alice", change)
-			m.approve(t, operators, "bob", change)
-			if got := m.readProposal(t, fmt.Sprint(i)).Outcome; got != "done" {
-				t.Fatalf("the change of the policy is %q", got)
-			}
-		}
+		m.changePolicyAndBack(t, operators, staying)
 
 		p := m.readProposal(t, "act")
 		approval := &Decide{ID: p.ID, Operator: "otto", Approve: true, Signature: signWithPasskey(t, "otto", p.Text)}
@@ -191,7 +144,7 @@ func TestFormerListOfOfficersReopensNoProposal(t *testing.T) {
 }
 
 func TestPasskeySignsNoActOfOperators(t *testing.T) {
-	m, _ := foundedWithDesk(t, levelHelpDesk)
+	m, _ := foundedWithDesk(t)
 	roster, _, _ := State{m}.Roster()
 	_, key := passkeyOf("olga")
 	roster.Operators[0] = Operator{Name: "alice", Key: key.Marshal(), Account: "olga"}
@@ -205,21 +158,8 @@ func TestPasskeySignsNoActOfOperators(t *testing.T) {
 	}
 }
 
-func TestHelpDeskNeedsItsFeatureLevel(t *testing.T) {
-	m, _ := foundedWithDesk(t, levelHelpDesk-1)
-	act := Command{ResetAccounts: newActsFor("ann")[0]}
-	if got := m.proposeAs(t, HelpdeskPrefix+"desk", "pass", act); got != account.RefusedByPolicy {
-		t.Errorf("the help desk's proposal is %v", got)
-	}
-	for _, q := range newActsFor("ann")[:3] {
-		if d, err := (State{m}).Decide(q.accountCommandFor(q.Accounts[0], 1)); err != nil || d.Result.Outcome != account.RefusedByPolicy {
-			t.Errorf("%s is %v, %v", q.operationName(), d.Result.Outcome, err)
-		}
-	}
-}
-
 func TestHelpDeskPushesOutNoProposalOfOfficers(t *testing.T) {
-	m, _ := foundedWithDesk(t, levelHelpDesk)
+	m, _ := foundedWithDesk(t)
 	act := Command{ResetAccounts: newActsFor("ann")[0]}
 	m.proposeAs(t, "olga", "of olga", act)
 	m.proposeAs(t, HelpdeskPrefix+"desk", "approved", act)
@@ -239,7 +179,8 @@ func TestOneOperatorTakesAKeyOffAnOfficerAndNothingElse(t *testing.T) {
 	_, stranger := passkeyOf("stranger")
 	old := deskPolicy()
 	old.Officers[0] += " " + spare.String()
-	m := memory{policyPrefix + "acme": Encode(old)}
+	m := newState()
+	m[policyPrefix+"acme"] = Encode(old)
 	for name, x := range map[string]struct {
 		old, changed string
 		alone        bool
@@ -261,7 +202,7 @@ func TestOneOperatorTakesAKeyOffAnOfficerAndNothingElse(t *testing.T) {
 func TestActsOfOfficersReadTheSameForEver(t *testing.T) {
 	var texts []string
 	for _, q := range append(newActsFor("ann"), &ResetAccounts{Tenant: "acme", Accounts: []AccountReset{{Name: "ann"}}, Unlock: true}) {
-		lines, err := q.textLines(State{memory{}})
+		lines, err := q.textLines(State{newState()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,7 +33,6 @@ func enrolment(id, invitation string) account.Command {
 
 func TestOneNodeResetsNoAccount(t *testing.T) {
 	m, c := founded(t)
-	m.apply(t, Command{Raise: &Level{Number: 4}})
 	managed := m.propose(t, "policy", Command{SetPolicy: &SetPolicy{
 		Tenant: "acme", Policy: account.Policy{ManagedPolicy: account.ManagedPolicy{Managed: true}},
 	}})
@@ -89,7 +88,7 @@ func TestOneOperatorTakesOfficersOffTheList(t *testing.T) {
 	with := func(lines []string) *SetPolicy {
 		return &SetPolicy{Tenant: "acme", Policy: account.Policy{ManagedPolicy: account.ManagedPolicy{Managed: true, Officers: lines}}}
 	}
-	m := memory{}
+	m := newState()
 	m.apply(t, Command{SetPolicy: with(lines[:3])})
 	for name, x := range map[string]struct {
 		next  []string
@@ -106,7 +105,7 @@ func TestOneOperatorTakesOfficersOffTheList(t *testing.T) {
 }
 
 func TestAPageOfAccountsReadsALimitedNumber(t *testing.T) {
-	m := memory{}
+	m := newState()
 	m.act(t, account.Command{Create: &account.Create{}})
 	for i := range 2 * maxAccountsAtOnce {
 		m[string(accountKey("acme", fmt.Sprint(i)))] = m[string(accountKey("acme", "ann"))]

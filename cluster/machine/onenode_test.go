@@ -17,18 +17,17 @@ import (
 
 // An attacker on one node can't change the records of others.
 
-// TestNoNodeDeletesAnAccountAtOnce: commands of earlier releases could, and an attacker sends such a one.
+// deleteWithoutStrict deletes an account with a factor by a command without Strict, as the first releases made them.
+func deleteWithoutStrict(t *testing.T, level uint32) string {
+	m, _ := foundedAtLevel(t, level)
+	m.enrol(t, "ann", 1)
+	result := m.run(t, func(c *account.Command) { c.Delete = &account.Delete{} })
+	return fmt.Sprintf("%v, %d left", result.Outcome, m.count(accountPrefix))
+}
+
 func TestNoNodeDeletesAnAccountAtOnce(t *testing.T) {
-	for strict, want := range map[bool]account.Outcome{true: account.NotYet, false: account.Done} {
-		m, _ := founded(t)
-		if !strict {
-			m.Delete([]byte(levelRecord))
-		}
-		m.enrol(t, "ann", 1)
-		got := m.run(t, func(c *account.Command) { c.Delete = &account.Delete{} })
-		if s, err := (State{m}).Account("acme", "ann"); got.Outcome != want || err != nil || (s != nil) != strict {
-			t.Errorf("new rules %v: %v, want %v, and the account is %v, %v", strict, got.Outcome, want, s, err)
-		}
+	if got := deleteWithoutStrict(t, account.NewestLevel); got != "not-yet, 1 left" {
+		t.Error(got)
 	}
 }
 
@@ -73,12 +72,10 @@ func TestNoticesOfNobodyLeaveNoRecord(t *testing.T) {
 // TestNoLeaderActivatesVersionZero: no module has it. Nothing could be sealed, and no backup restored.
 func TestNoLeaderActivatesVersionZero(t *testing.T) {
 	m, _ := founded(t)
-	m.Delete([]byte(memberPrefix)) // the founder, which has no keys here
-	m.Set([]byte(memberPrefix+"n1"), Encode(Member{ID: "n1", Joined: true}))
-	for _, c := range []Command{{Node: "n1", HoldKeys: &HoldKeys{Node: "n1", Versions: []uint32{0}}}, {Activate: &Activate{}}} {
-		if (&Machine{}).Check(c.Encode(), "", 0) == nil {
-			m.apply(t, c)
-		}
+	m.holdKeys(t, HoldKeys{Versions: []uint32{0}})
+	activate := Command{Activate: &Activate{}}
+	if (&Machine{}).Check(activate.Encode(), "", 0) == nil {
+		m.apply(t, activate)
 	}
 	if _, err := (State{m}).Revised(&Roster{}, []uint32{1}); err != nil || m.wrapping(t).Active != 1 {
 		t.Errorf("the versions are %+v, and restoring gives %v", m.wrapping(t), err)
@@ -140,7 +137,6 @@ func TestNoAccountIsWrittenThatCantBeRead(t *testing.T) {
 	var policy account.Policy
 	policy.AllowTwoStepImport = true
 	m.apply(t, Command{SetPolicy: &SetPolicy{"acme", policy}})
-	m.apply(t, Command{Raise: &Level{Number: 2}})
 	keys, number := [][]byte{make([]byte, account.MACSize), make([]byte, account.MACSize)}, "+15555550100"
 	m.run(t, func(c *account.Command) {
 		c.EnrolTwoStep = &account.EnrolTwoStep{Imported: true, Phones: []account.StepPhone{
@@ -201,22 +197,32 @@ func TestTheLongestIDStopsNoNode(t *testing.T) {
 	}
 }
 
+// spoilResealedSeed has a node replace the tag of a seed that the safe has re-wrapped. It says whether that is stored.
+func spoilResealedSeed(t *testing.T, level uint32) string {
+	m, c := foundedAtLevel(t, level)
+	m.enrol(t, "ann", 1)
+	safe := m.rotate(t, c, 2)
+	q := m.sealAgain(t, safe, 9, func(name string) []byte { return seedOf(name, 2) })
+	blob := blobOf(t, q.Seeds[0].Seed)
+	q.Seeds[0].Seed = Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA1, Blob: blob, Tag: []byte("spoilt")})
+
+	// The node can have the safe sign the blob alone. Or it names another account, to get a tag that doesn't fit.
+	q.Resealed = append(q.Resealed,
+		NewResealed(sha256.Sum256(blobOf(t, seedOf("ann", 1))), blob),
+		NewResealed(placedAt("bob", seedOf("ann", 1)).Hash(), q.Seeds[0].Seed))
+	q.Signature = signWith(t, safe, ResealedText("one", 2, q.Resealed))
+	m.apply(t, Command{ReplaceSeals: q})
+	if bytes.Contains(m[string(accountKey("acme", "ann"))], []byte("spoilt")) {
+		return "spoilt"
+	}
+
+	m.reseal(t, safe, 9)
+	return "intact"
+}
+
 func TestANodeCantSpoilAResealedSeed(t *testing.T) {
-	for _, level := range []uint32{2, 3} {
-		m, c := founded(t)
-		m.enrol(t, "ann", 1)
-		safe := m.rotate(t, c, 2)
-		m.apply(t, Command{Raise: &Level{Number: level}})
-		q := m.sealAgain(t, safe, 9, func(name string) []byte { return seedOf(name, 2) })
-		q.Seeds[0].Seed = Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA1, Blob: blobOf(t, q.Seeds[0].Seed), Tag: []byte("spoilt")})
-		// The node can name another account to the safe, to get a tag that doesn't fit.
-		q.Resealed = append(q.Resealed, NewResealed(placedAt("bob", seedOf("ann", 1)).Hash(), q.Seeds[0].Seed))
-		q.Signature = signWith(t, safe, ResealedText("one", 2, q.Resealed))
-		m.apply(t, Command{ReplaceSeals: q})
-		if spoilt := bytes.Contains(m[string(accountKey("acme", "ann"))], []byte("spoilt")); spoilt != (level < 3) {
-			t.Errorf("at level %d, the seed is spoilt: %v", level, spoilt) // old commands keep their effect
-		}
-		m.reseal(t, safe, 9)
+	if got := spoilResealedSeed(t, account.NewestLevel); got != "intact" {
+		t.Errorf("the seed is %s", got)
 	}
 }
 
@@ -230,7 +236,6 @@ func TestOnlyTheSafeCallsASeedDamaged(t *testing.T) {
 	m.enrol(t, "ann", 1)
 	safe, seed := m.rotate(t, c, 2), seedOf("ann", 1)
 	own, _ := newSafe(t)
-	m.apply(t, Command{Raise: &Level{Number: 3}})
 	for _, x := range []struct {
 		name    string
 		key     *ecdsa.PrivateKey
@@ -255,7 +260,7 @@ func TestOnlyTheSafeCallsASeedDamaged(t *testing.T) {
 // One node can plant more seeds than the list has room for, in accounts that the API can't name.
 func TestPlantedSeedsKeepNoVersionAlive(t *testing.T) {
 	m, c := founded(t)
-	m.Delete([]byte(memberPrefix)) // the founder, which can't sign what it has opened
+	m.Delete([]byte(memberPrefix)) // so that no member has to open the keys
 	const planted = maxDamaged + 20
 	q := &ReplaceSeals{Version: 2}
 	for i := range planted {
@@ -266,7 +271,6 @@ func TestPlantedSeedsKeepNoVersionAlive(t *testing.T) {
 	}
 	m.enrol(t, "ann", 1)
 	safe := m.rotate(t, c, 2)
-	m.apply(t, Command{Raise: &Level{Number: 3}})
 	q.Signature = signWith(t, safe, ResealedText("one", 2, q.Resealed))
 	if got := m.apply(t, Command{ReplaceSeals: q}); got != account.Done {
 		t.Fatalf("passing them over: %v", got)

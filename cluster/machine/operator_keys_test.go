@@ -12,11 +12,11 @@ import (
 
 const halfDay = dayLength / 2
 
-// foundedWithKeyUses returns a cluster of alice, bob and carol that was created at LevelReports, at the time 1000.
+// foundedWithKeyUses returns a cluster of alice, bob and carol that was created at the time 1000.
 func foundedWithKeyUses(t *testing.T) (memory, council) {
 	c, roster := newCouncil(t, "alice", "bob", "carol")
-	m := memory{}
-	found := &Found{Cluster: Cluster{ID: "one"}, Roster: roster, Level: &Level{Number: LevelReports}}
+	m := newState()
+	found := &Found{Cluster: Cluster{ID: "one"}, Roster: roster, Level: &Level{Number: account.NewestLevel}}
 	m.apply(t, Command{Time: 1000, Found: found})
 	return m, c
 }
@@ -86,20 +86,6 @@ func TestKeyUseAdvancesOnceADayAndNeverBack(t *testing.T) {
 		if got := m.keyUseOf("bob").Last; got != step.want {
 			t.Errorf("after a use at %d, the last one is %d, want %d", step.at, got, step.want)
 		}
-	}
-}
-
-func TestKeyUsesBeginWithTheirFeatureLevel(t *testing.T) {
-	m, operators := foundedAtLevel(t, LevelReports-1)
-	m.report(t, ReportCommand{Time: 1000, Session: operators.newSession(t, "bob", halfDay)})
-	m.approve(t, operators, "alice", m.propose(t, "one", sevenDays))
-	if uses := must(State{m}.readKeyUses()); len(uses) > 0 {
-		t.Fatalf("below the level, the state has %+v", uses)
-	}
-
-	m.apply(t, Command{Time: 2000, Raise: &Level{Number: LevelReports}})
-	if got := m.keyUseOf("bob"); got != (KeyUse{Since: 2000}) {
-		t.Errorf("after the upgrade: %+v", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -23,6 +24,11 @@ func (m memory) admit(t *testing.T, c council, id string) Command {
 		t.Fatal(got)
 	}
 	return Command{Admit: &Admit{Token: JoinHash(member, transport), Member: member, Transport: transport}}
+}
+
+// newKeyPackage returns one version of the wrapping key, as a safe wraps it to the transport key with this hash.
+func newKeyPackage(recipient [sha256.Size]byte, version uint32) []byte {
+	return Encode(hsm.KeyPackage{Recipient: recipient[:], Wrapping: []hsm.WrappedKey{{Version: version, Blob: []byte("key")}}})
 }
 
 func TestTheSafeBelievesOnlySignatures(t *testing.T) {
@@ -93,11 +99,14 @@ func TestTheSafeFollowsTheOperators(t *testing.T) {
 func TestKeysWaitForTheirNode(t *testing.T) {
 	m, c := founded(t)
 	join := m.admit(t, c, "n2")
-	deliver := Command{Deliver: &Deliver{Node: "n2", Recipient: sha256.Sum256([]byte("mine")), Keys: []byte("keys"), Version: 1}}
-	if got := m.apply(t, deliver); got != account.NotFound {
+	deliveryTo := func(transport []byte) Command {
+		recipient := sha256.Sum256(transport)
+		return Command{Deliver: &Deliver{Node: "n2", Recipient: recipient, Keys: newKeyPackage(recipient, 1), Version: 1}}
+	}
+	if got := m.apply(t, deliveryTo([]byte("mine"))); got != account.NotFound {
 		t.Errorf("keys for another transport key: %v", got)
 	}
-	deliver.Deliver.Recipient = sha256.Sum256(join.Admit.Transport)
+	deliver := deliveryTo(join.Admit.Transport)
 	if got := m.apply(t, deliver); got != account.Done {
 		t.Fatal(got)
 	}
@@ -106,7 +115,7 @@ func TestKeysWaitForTheirNode(t *testing.T) {
 	}
 	for range 2 {
 		keys, _, err := State{m}.Delivered("n2", join.Admit.Transport)
-		if got := m.apply(t, join); got != account.Done || string(keys) != "keys" || err != nil {
+		if got := m.apply(t, join); got != account.Done || !bytes.Equal(keys, deliver.Deliver.Keys) || err != nil {
 			t.Errorf("%v with %q, %v", got, keys, err)
 		}
 	}
@@ -160,7 +169,7 @@ func TestOnlyTheApprovedSafePassesKeysOn(t *testing.T) {
 			join := m.admit(t, c, "n2")
 			deliver := func(key *ecdsa.PrivateKey, node string) account.Outcome {
 				t.Helper()
-				keys := []byte("keys")
+				keys := newKeyPackage(sha256.Sum256(join.Admit.Transport), 1)
 				signature := signWith(t, key, DeliveryText("one", node, keys))
 				return m.apply(t, Command{Deliver: &Deliver{
 					Node: "n2", Recipient: sha256.Sum256(join.Admit.Transport), Keys: keys, Version: 1, Signature: signature,
@@ -211,7 +220,6 @@ func TestAnOldPackageIsNoNewVersion(t *testing.T) {
 	m, c := founded(t)
 	safe, public := newSafe(t)
 	m.Set([]byte(clusterRecord), Encode(Cluster{ID: "one", Safe: public}))
-	m.Set([]byte(levelRecord), Encode(Level{Number: 2}))
 	transport := sha256.Sum256(m.admit(t, c, "n2").Admit.Transport)
 	other := sha256.Sum256([]byte("another transport key"))
 	for _, x := range []struct {
@@ -224,7 +232,7 @@ func TestAnOldPackageIsNoNewVersion(t *testing.T) {
 		{"for an older transport key", other, 2, account.NotFound},
 		{"the newest version", transport, 2, account.Done},
 	} {
-		keys := Encode(hsm.KeyPackage{Recipient: x.recipient[:], Wrapping: []hsm.WrappedKey{{Version: x.version, Blob: []byte("key")}}})
+		keys := newKeyPackage(x.recipient, x.version)
 		got := m.apply(t, Command{Deliver: &Deliver{
 			Node: "n2", Recipient: transport, Keys: keys, Version: 2, Signature: signWith(t, safe, DeliveryText("one", "n2", keys)),
 		}})

@@ -7,10 +7,9 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// outboxWithBacklog is outboxOf at the newest level, with a count of pending notices.
+// outboxWithBacklog is outboxOf with a count of pending notices.
 func outboxWithBacklog(t *testing.T, waiting uint32) memory {
 	m := outboxOf(t)
-	m.Set([]byte(levelRecord), Encode(Level{Number: Known}))
 	m.Set([]byte(policyPrefix+"acme"), Encode(account.Policy{Recovery: account.RecoveryPolicy{Allow: true}}))
 	m.Set([]byte(headPrefix+"acme"), Encode(Outbox{Indexed: true, Waiting: [3]uint32{ToFrontend: waiting}}))
 	return m

@@ -65,7 +65,7 @@ func cancelling(id string) func(*account.Command) {
 // outboxOf is a tenant with an account and a webhook for front-ends.
 func outboxOf(t *testing.T) memory {
 	t.Helper()
-	m := memory{}
+	m := newState()
 	m.run(t, func(c *account.Command) { c.Create = &account.Create{} })
 	if got := m.apply(t, Command{SetWebhook: &SetWebhook{"acme", ToFrontend, Webhook{URL: "https://push.example/secret", Version: 1}}}); got != account.Done {
 		t.Fatalf("setting a webhook: %v", got)
@@ -153,87 +153,100 @@ func TestTheRingIsBounded(t *testing.T) {
 	}
 }
 
-// TestAFullOutbox refuses what is nothing without its notice, and drops the oldest of the rest.
-func TestAFullOutbox(t *testing.T) {
-	m := outboxOf(t)
-	if r := m.run(t, beginningOf("s1")); r.Outcome != account.Done {
-		t.Fatal(r)
-	}
+// setBacklog sets the count of the notices that wait for acme's front-end.
+func (m memory) setBacklog(t *testing.T, waiting uint32) {
 	head := m.head(t)
-	head.Waiting[ToFrontend] = maxPending
+	head.Waiting[ToFrontend] = waiting
 	m.Set([]byte(headPrefix+"acme"), Encode(head))
-	if r := m.run(t, beginningOf("s2")); r.Outcome != account.Full {
+}
+
+// A sign-in works without its notices, and an act that can't be refused takes the place of the oldest one.
+func TestAFullOutboxStopsNoSignInAndDropsItsOldestNotice(t *testing.T) {
+	m := outboxOf(t)
+	m.run(t, beginningOf("s1"))
+	m.run(t, cancelling("s1"))
+
+	m.setBacklog(t, maxPending)
+	if r := m.run(t, beginningOf("s2")); r.Outcome != account.Done {
 		t.Errorf("beginning: %v", r.Outcome)
 	}
-	if r := m.run(t, cancelling("s1")); r.Outcome != account.Done {
+	if r := m.run(t, cancelling("s2")); r.Outcome != account.Done {
 		t.Errorf("cancelling: %v", r.Outcome)
 	}
-	head = m.head(t)
-	head.Waiting[ToFrontend] = 2 * maxPending
-	m.Set([]byte(headPrefix+"acme"), Encode(head))
+
+	m.setBacklog(t, 2*maxPending)
 	m.run(t, func(c *account.Command) {
 		c.Enrol = &account.Enrol{Door: account.SealedDoor, Credential: account.Credential{
 			ID: "phone", Kind: account.Device, Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: 30}, Seed: []byte("s"), PublicKey: []byte("k"),
 		}}
 	})
-	head = m.head(t)
+	head := m.head(t)
 	first, err := State{m}.OldestPending("acme", ToFrontend)
 	if err != nil || head.Lost != 1 || head.Waiting[ToFrontend] != 2*maxPending || first.Number != 2 || head.Dropped[ToFrontend] != 1 {
 		t.Errorf("%+v, the oldest is %+v, %v", head, first, err)
 	}
 }
 
-// With the link, an owner stops what a thief has begun. Older commands are decided as they were: they dropped it too.
+// overflowOutbox begins the deletion of an account, whose notice has a link, and then has four notices dropped.
+// It returns how many links are left, and the outcome of turning protection on, whose notice has a link too.
+func overflowOutbox(t *testing.T, level uint32) string {
+	m := outboxOf(t)
+	m.setLevel(level)
+	m.apply(t, Command{SetWebhook: &SetWebhook{"acme", ToGateway, Webhook{URL: "https://sms.example", Version: 1}}})
+	m.addDeviceAndPhone(t)
+	m.run(t, func(c *account.Command) { c.Delete = &account.Delete{} })
+
+	m.setBacklog(t, 2*maxPending)
+	for range 4 {
+		m.run(t, func(c *account.Command) { c.ChangePassword = &account.ChangePassword{} })
+	}
+	if head := m.head(t); head.Lost != 4 || head.Waiting[ToFrontend] != 2*maxPending {
+		t.Errorf("the outbox is at %+v", head)
+	}
+
+	links := 0
+	err := State{m}.Pending(func(_ string, d Destination, n Numbered) bool {
+		if d == ToFrontend && len(n.Notice.Link) > 0 {
+			links++
+		}
+		return true
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	protected := m.run(t, func(c *account.Command) {
+		c.Protect = &account.Protect{Own: "mac", Link: make([]byte, account.LinkSize)}
+	})
+	return fmt.Sprintf("%d links, %v", links, protected.Outcome)
+}
+
+// addDeviceAndPhone gives ann the device "mac" and a confirmed phone. Open enrolment saves the step-up meanwhile.
+func (m memory) addDeviceAndPhone(t *testing.T) {
+	m[policyPrefix+"acme"] = Encode(account.Policy{BrowserPolicy: account.BrowserPolicy{OpenEnrolment: true}})
+	defer delete(m, policyPrefix+"acme")
+
+	device := account.Credential{
+		ID: "mac", Kind: account.Device, Seed: []byte("seed"), PublicKey: []byte("key"), SeedVersion: 1, KeyVersion: 1,
+		Params: account.DecoyParams, Platform: "OS X", SystemVersion: "10.11",
+	}
+	for i, cmd := range []account.Command{
+		{Enrol: &account.Enrol{Door: account.SealedDoor, Credential: device}},
+		{AddPhone: &account.AddPhone{Phone: account.Phone{ID: "p1", Number: "+14155550101"}}},
+		{SendPhone: &account.SendPhone{Phone: "p1"}},
+		{VerifyPhone: &account.VerifyPhone{Phone: "p1", Code: 1, Evaluated: true, Matched: true, MACs: 1}},
+	} {
+		cmd.Time = testTime
+		if got := m.actOn(t, "ann", cmd); got != account.Done && got != account.Accepted {
+			t.Fatalf("command %d is %v", i, got)
+		}
+	}
+}
+
+// With the link, an owner stops what a thief has begun.
 func TestAFullOutboxKeepsTheLinksOfOwners(t *testing.T) {
-	for level, x := range map[uint32]struct {
-		links   int
-		protect account.Outcome
-	}{1: {0, account.Done}, 2: {1, account.Full}} {
-		m := outboxOf(t)
-		m.Set([]byte(levelRecord), Encode(Level{Number: level}))
-		gateway := SetWebhook{"acme", ToGateway, Webhook{URL: "https://sms.example", Version: 1}}
-		if got := m.apply(t, Command{SetWebhook: &gateway}); got != account.Done {
-			t.Fatalf("setting the gateway: %v", got)
-		}
-		device := account.Credential{
-			ID: "mac", Kind: account.Device, Seed: []byte("seed"), PublicKey: []byte("key"), SeedVersion: 1, KeyVersion: 1,
-			Params: account.DecoyParams, Platform: "OS X", SystemVersion: "10.11",
-		}
-		for _, set := range []func(*account.Command){
-			func(c *account.Command) { c.Enrol = &account.Enrol{Door: account.SealedDoor, Credential: device} },
-			func(c *account.Command) {
-				c.AddPhone = &account.AddPhone{Phone: account.Phone{ID: "p1", Number: "+14155550101"}}
-			},
-			func(c *account.Command) { c.SendPhone = &account.SendPhone{Phone: "p1"} },
-			func(c *account.Command) {
-				c.VerifyPhone = &account.VerifyPhone{Phone: "p1", Code: 1, Evaluated: true, Matched: true, MACs: 1}
-			},
-			func(c *account.Command) { c.Delete = &account.Delete{} },
-		} {
-			m.run(t, set)
-		}
-		head := m.head(t)
-		head.Waiting[ToFrontend] = 2 * maxPending
-		m.Set([]byte(headPrefix+"acme"), Encode(head))
-		for range 4 {
-			m.run(t, func(c *account.Command) { c.ChangePassword = &account.ChangePassword{} })
-		}
-		links := 0
-		err := State{m}.Pending(func(_ string, d Destination, n Numbered) bool {
-			if d == ToFrontend && len(n.Notice.Link) > 0 {
-				links++
-			}
-			return true
-		})
-		if head = m.head(t); err != nil || links != x.links || head.Lost != 4 || head.Waiting[ToFrontend] != 2*maxPending {
-			t.Errorf("level %d: %d links are left, %v; the outbox is at %+v", level, links, err, head)
-		}
-		protect := func(c *account.Command) {
-			c.Protect = &account.Protect{Own: "mac", Link: make([]byte, account.LinkSize)}
-		}
-		if got := m.run(t, protect).Outcome; got != x.protect {
-			t.Errorf("level %d: turning protection on: %v, want %v", level, got, x.protect)
-		}
+	if got := overflowOutbox(t, account.NewestLevel); got != "1 links, notices-full" {
+		t.Error(got)
 	}
 }
 
@@ -287,7 +300,7 @@ func TestAnUnknownNoticeCommandStopsTheNode(t *testing.T) {
 		append([]byte{aboutNotices}, Encode(NoticeCommand{Delivered: &Delivered{"acme", 3, nil}})...),
 		append([]byte{aboutNotices}, 0xa1, 0x18, 0x63, 0x00),
 	} {
-		if _, err := (&Machine{}).Apply(memory{}, command); err == nil {
+		if _, err := (&Machine{}).Apply(newState(), command); err == nil {
 			t.Errorf("%x was applied", command)
 		}
 	}

@@ -3,18 +3,17 @@ package machine
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"pgregory.net/rapid"
 
 	"strongroom.internal/cluster/account"
 )
 
-// actOn applies a command about an account of acme, as any one node can propose it.
+// actOn applies a command about an account of acme, as any one node can propose it. Its time is at least 1.
 func (m memory) actOn(t *testing.T, name string, c account.Command) account.Outcome {
 	t.Helper()
-	c.Time, c.Tenant, c.Account, c.Salt = 1, "acme", name, make([]byte, account.SaltSize)
+	c.Time, c.Tenant, c.Account, c.Salt = max(c.Time, 1), "acme", name, make([]byte, account.SaltSize)
 	applied, err := new(Machine).Apply(m, EncodeAccount(&c))
 	if err != nil {
 		t.Fatal(err)
@@ -44,46 +43,119 @@ func (m memory) peopleByID(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	if !maps.Equal(held, indexed) {
-		t.Fatalf("the accounts have %v, and the index has %v", held, indexed)
+		t.Errorf("the accounts have %v, and the index has %v", held, indexed)
 	}
 	return held
 }
 
-func foundedWithPeople(t *testing.T) (memory, council) {
-	m, c := founded(t)
-	m.apply(t, Command{Raise: &Level{Number: levelPeople}})
-	return m, c
+// peopleHistory is a random series of commands about three accounts of acme, and three ids.
+type peopleHistory struct {
+	t      *testing.T
+	random *rand.Rand
+	state  memory
+	policy account.Policy
+	now    account.Time
+	seen   map[string]bool // the cases that any history has reached
+}
+
+var historyNames = []string{"ann", "bob", "eve"}
+
+func (h *peopleHistory) drawID() string { return fmt.Sprint("id-", h.random.IntN(3)) }
+
+func (h *peopleHistory) send(name string, cmd account.Command) account.Outcome {
+	cmd.Time = h.now
+	return h.state.actOn(h.t, name, cmd)
+}
+
+func (h *peopleHistory) step() {
+	name := historyNames[h.random.IntN(len(historyNames))]
+	switch h.random.IntN(8) {
+	case 0:
+		h.send(name, account.Command{Create: &account.Create{}})
+	case 1:
+		h.send(name, account.Command{Create: &account.Create{Person: &account.SetPerson{ID: h.drawID()}}})
+	case 2:
+		outcome := h.send(name, account.Command{SetPerson: &account.SetPerson{ID: h.drawID()}})
+		h.seen["set "+outcome.String()] = true
+	case 3:
+		h.send(name, enrolment("phone", ""))
+	case 4, 5:
+		h.deleteAccount(name)
+	case 6:
+		h.link()
+	case 7:
+		h.now += (account.DefaultRemovalDays + 1) * dayLength
+	}
+}
+
+// deleteAccount checks that an account keeps its id while its deletion waits. In a managed tenant, the deletion of an
+// account with a factor waits even with open enrolment.
+func (h *peopleHistory) deleteAccount(name string) {
+	before := must(State{h.state}.Account("acme", name))
+	outcome := h.send(name, account.Command{Delete: &account.Delete{}})
+	if before == nil || before.Person.ID == "" {
+		return
+	}
+
+	holder := must(State{h.state}.AccountOfPerson("acme", before.Person.ID))
+	if (holder == name) != (outcome == account.NotYet) {
+		h.t.Errorf("the deletion of %s is %v, and its id belongs to %q", name, outcome, holder)
+	}
+
+	isManagedWithFactor := h.policy.Managed && len(before.Credentials) > 0
+	if isManagedWithFactor {
+		isDue := before.Management.Erase != 0 && h.now >= before.Management.Erase
+		if isDue != (outcome == account.Done) {
+			h.t.Errorf("the deletion of %s is %v, and its erasure is due: %t", name, outcome, isDue)
+		}
+		h.seen[fmt.Sprintf("delete %v, open enrolment %t", outcome, h.policy.OpenEnrolment)] = true
+	}
+}
+
+// link links up to three accounts in one part, so that an id can move between them.
+func (h *peopleHistory) link() {
+	var part LinkPart
+	for _, i := range h.random.Perm(len(historyNames))[:1+h.random.IntN(len(historyNames))] {
+		link := Link{Account: historyNames[i], Person: h.drawID()}
+		if h.random.IntN(2) == 0 {
+			link.Replaces = h.drawID()
+		}
+		part.Links = append(part.Links, link)
+	}
+
+	linked := must(part.decideLinks(h.state, "acme", h.now))
+	linked.write()
+	if strings.HasPrefix(linked.detail, "2 of") {
+		h.seen["two links at once"] = true
+	}
 }
 
 func TestTheIndexOfPeopleFollowsTheAccounts(t *testing.T) {
-	names, ids := rapid.SampledFrom([]string{"ann", "bob", "eve"}), rapid.SampledFrom([]string{"id-1", "id-2", "id-3"})
-	start, _ := foundedWithPeople(t)
-	rapid.Check(t, func(rt *rapid.T) {
-		m := maps.Clone(start)
-		send := func(command func(*account.SetPerson) account.Command) func(*rapid.T) {
-			return func(rt *rapid.T) {
-				m.actOn(t, names.Draw(rt, "name"), command(&account.SetPerson{ID: ids.Draw(rt, "id")}))
+	start, _ := founded(t)
+	seen := map[string]bool{}
+	for seed := range uint64(100) {
+		h := &peopleHistory{t: t, random: rand.New(rand.NewPCG(seed, 0)), state: maps.Clone(start), now: 1, seen: seen}
+		h.policy.Managed, h.policy.OpenEnrolment = seed%2 == 0, seed%3 == 0
+		h.state[policyPrefix+"acme"] = Encode(h.policy)
+
+		for step := range 50 {
+			h.step()
+			h.state.peopleByID(t)
+			if t.Failed() {
+				t.Fatalf("seed %d, step %d", seed, step)
 			}
 		}
-		rt.Repeat(map[string]func(*rapid.T){
-			"":                  func(*rapid.T) { m.peopleByID(t) },
-			"create":            send(func(*account.SetPerson) account.Command { return account.Command{Create: &account.Create{}} }),
-			"create with an id": send(func(p *account.SetPerson) account.Command { return account.Command{Create: &account.Create{Person: p}} }),
-			"set":               send(func(p *account.SetPerson) account.Command { return account.Command{SetPerson: p} }),
-			"delete":            send(func(*account.SetPerson) account.Command { return account.Command{Delete: &account.Delete{}} }),
-			"link": func(rt *rapid.T) {
-				var part LinkPart
-				for _, name := range rapid.SliceOfNDistinct(names, 1, 3, rapid.ID).Draw(rt, "names") {
-					part.Links = append(part.Links, Link{name, ids.Draw(rt, "id"), rapid.OneOf(rapid.Just(""), ids).Draw(rt, "replaces")})
-				}
-				d, err := part.decideLinks(m, "acme", 1)
-				if err != nil {
-					rt.Fatal(err)
-				}
-				d.write()
-			},
-		})
-	})
+	}
+
+	for _, name := range []string{
+		"set done", "set " + account.PersonTaken.String(), "set " + account.PersonFixed.String(), "two links at once",
+		"delete not-yet, open enrolment false", "delete not-yet, open enrolment true",
+		"delete done, open enrolment false", "delete done, open enrolment true",
+	} {
+		if !seen[name] {
+			t.Errorf("no history has reached the case %q", name)
+		}
+	}
 }
 
 // listOfLinks creates accounts with a factor, and returns the parts of the list that gives each an id.
@@ -98,7 +170,7 @@ func (m memory) listOfLinks(t *testing.T, n int) []LinkPart {
 }
 
 func TestOneProposalBindsAWholeListOfLinks(t *testing.T) {
-	m, c := foundedWithPeople(t)
+	m, c := founded(t)
 	parts := m.listOfLinks(t, 2*MaxLinks+1)
 	act := Command{LinkAccounts: &LinkAccounts{Tenant: "acme", First: parts[0]}}
 	p := m.propose(t, "links", act)
@@ -154,7 +226,7 @@ more accounts: 1, SHA-256 55c563910e24cad7ee10f5ff0e151705181f3466ac912aa0f28c6e
 }
 
 func TestErasingAnAccountEndsTheLinksThatNameIt(t *testing.T) {
-	m, _ := foundedWithPeople(t)
+	m, _ := founded(t)
 	m.actOn(t, "ann", account.Command{Create: &account.Create{}})
 	p := m.propose(t, "links", Command{LinkAccounts: &LinkAccounts{Tenant: "acme", First: LinkPart{Links: []Link{{Account: "ann", Person: "id-1"}}}}})
 	m.actOn(t, "ann", account.Command{Delete: &account.Delete{}})

@@ -52,11 +52,22 @@ func (c council) sign(t *testing.T, name, namespace, text string) []byte {
 	return s.Marshal()
 }
 
-// founded is a state with a roster of three, two of whom must approve.
+// founded returns a new cluster at the newest feature level. It has three operators, two of whom must approve, and one
+// member, whose id is empty.
 func founded(t *testing.T) (memory, council) {
-	c, r := newCouncil(t, "alice", "bob", "carol")
+	return foundedAtLevel(t, account.NewestLevel)
+}
+
+// foundedAtLevel is founded for the tests of replay and upgrades.
+func foundedAtLevel(t *testing.T, level uint32) (memory, council) {
+	c, roster := newCouncil(t, "alice", "bob", "carol")
+	found := &Found{Cluster: Cluster{ID: "one"}, Member: Member{IdentityKey: identityKeyOf("")}, Roster: roster}
+	if level > levelStrictCommands { // the flag Strict alone gives that level
+		found.Level = &Level{Number: level}
+	}
+
 	m := memory{}
-	if got := m.apply(t, Command{Strict: true, Found: &Found{Cluster: Cluster{ID: "one"}, Roster: r}}); got != account.Done {
+	if got := m.apply(t, Command{Strict: level >= levelStrictCommands, Found: found}); got != account.Done {
 		t.Fatalf("founding: %v", got)
 	}
 	return m, c
@@ -70,7 +81,8 @@ func idOf(name string) string {
 
 func (m memory) propose(t *testing.T, id string, act Command) Proposal {
 	t.Helper()
-	if got := m.apply(t, Command{Propose: &Propose{ID: idOf(id), By: "alice", Until: dayLength, Act: act}}); got != account.Done {
+	until := account.Time(m.LogHead().Time) + dayLength
+	if got := m.apply(t, Command{Propose: &Propose{ID: idOf(id), By: "alice", Until: until, Act: act}}); got != account.Done {
 		t.Fatalf("proposing: %v", got)
 	}
 	p, _, err := State{m}.Proposal(idOf(id))
@@ -92,6 +104,14 @@ func (m memory) reject(t *testing.T, c council, name string, p Proposal) account
 	return m.apply(t, Command{Decide: &Decide{
 		ID: p.ID, Operator: name, Signature: c.sign(t, name, RejectNamespace, p.RejectionText()),
 	}})
+}
+
+// carryOut proposes an act, and has alice and bob approve it. It returns the outcome of bob's approval.
+func (m memory) carryOut(t *testing.T, c council, id string, act Command) account.Outcome {
+	t.Helper()
+	p := m.propose(t, id, act)
+	m.approve(t, c, "alice", p)
+	return m.approve(t, c, "bob", p)
 }
 
 var sevenDays = Command{SetRetention: &SetRetention{Retention{KeepDays: 7}}}
@@ -247,7 +267,6 @@ func TestSignaturesAreGoodForOnce(t *testing.T) {
 
 func TestAProposalThatPeopleCantReadIsRefused(t *testing.T) {
 	m, _ := founded(t)
-	m.Set([]byte(levelRecord), Encode(Level{Number: 2}))
 	hidden := Command{SetRetention: sevenDays.SetRetention, ApproveNode: &ApproveNode{Member: Member{ID: "n9"}}}
 	for name, p := range map[string]Propose{
 		"an id with a line":    {ID: "abcdefgh\nact: xyz", By: "alice", Until: 9, Act: sevenDays},
@@ -346,18 +365,21 @@ func TestOneOperatorClosesTheDoorsOfAPolicy(t *testing.T) {
 	}
 }
 
-// A policy that changes nothing would end the proposals of others. Older proposals stay as they were.
+// raceUnchangedPolicy has one operator approve a policy that changes nothing, while two others set a removal wait of
+// 30 days. It returns the wait in the end.
+func raceUnchangedPolicy(t *testing.T, level uint32) string {
+	m, c := foundedAtLevel(t, level)
+	safer := m.propose(t, "safer", Command{SetPolicy: &SetPolicy{"acme", account.Policy{RemovalDays: 30}}})
+	m.approve(t, c, "bob", safer)
+	m.approve(t, c, "alice", m.propose(t, "nothing", Command{SetPolicy: &SetPolicy{Tenant: "acme"}}))
+	m.approve(t, c, "carol", safer)
+	return fmt.Sprintf("%d days", must(State{m}.Policy("acme")).RemovalDays)
+}
+
+// A policy that changes nothing would end the proposals of others.
 func TestOneOperatorCantKeepAPolicyAsItIs(t *testing.T) {
-	for level, days := range map[uint32]uint8{1: 0, 2: 30} {
-		m, c := founded(t)
-		m.Set([]byte(levelRecord), Encode(Level{Number: level}))
-		safer := m.propose(t, "safer", Command{SetPolicy: &SetPolicy{"acme", account.Policy{RemovalDays: 30}}})
-		m.approve(t, c, "bob", safer)
-		m.approve(t, c, "alice", m.propose(t, "nothing", Command{SetPolicy: &SetPolicy{Tenant: "acme"}}))
-		m.approve(t, c, "carol", safer)
-		if p, err := (State{m}).Policy("acme"); err != nil || p.RemovalDays != days {
-			t.Errorf("level %d: a removal waits for %d days, want %d; %v", level, p.RemovalDays, days, err)
-		}
+	if got := raceUnchangedPolicy(t, account.NewestLevel); got != "30 days" {
+		t.Errorf("a removal waits for %s", got)
 	}
 }
 
@@ -378,7 +400,8 @@ func TestANodeJoinsWithTheKeysThatWereApproved(t *testing.T) {
 	if got := m.apply(t, admit(member, transport)); got != account.NotFound {
 		t.Errorf("before the safe has wrapped the keys: %v", got)
 	}
-	m.apply(t, Command{Deliver: &Deliver{Node: "n2", Recipient: sha256.Sum256(transport), Keys: []byte("keys"), Version: 1}})
+	keys := newKeyPackage(sha256.Sum256(transport), 1)
+	m.apply(t, Command{Deliver: &Deliver{Node: "n2", Recipient: sha256.Sum256(transport), Keys: keys, Version: 1}})
 	thief := member
 	thief.IdentityKey = []byte("another")
 	if got := m.apply(t, admit(thief, transport)); got != account.NotFound {
@@ -456,13 +479,9 @@ func TestSSHKeygenSigns(t *testing.T) {
 	}
 }
 
-// TestActsReadTheSameForEver: a node of another release must write the same text, or it would refuse the signatures.
-func TestActsReadTheSameForEver(t *testing.T) {
-	m, _ := founded(t)
-	m.Delete([]byte(levelRecord))
-	m.Set([]byte(archivePrefix+"2027"), Encode(Archive{Tree: "2027", Where: "s3://archive"}))
-	var b strings.Builder
-	for _, cmd := range []Command{
+// goldenActs returns the acts whose texts are in testdata/golden/acts.txt, in that order.
+func goldenActs() []Command {
+	return []Command{
 		{SetPolicy: &SetPolicy{Tenant: "acme", Policy: account.Policy{
 			AllowImport: true, SignInPolicy: account.SignInPolicy{StepUpMinutes: 5, CodeDomain: "exämple.com\n"},
 		}}},
@@ -487,23 +506,32 @@ func TestActsReadTheSameForEver(t *testing.T) {
 			Member: Member{ID: "n4", ClusterAddr: "a:1", APIAddr: "a:2", Serial: "7", Module: "SoftHSM"}, Transport: []byte("key"),
 		}},
 		{BeginEpoch: &BeginEpoch{Number: 3, Entry: 99, Tree: "2026-e2", Size: 3, Member: Member{ID: "n2"}}},
-	} {
-		if cmd.Prune != nil && cmd.Prune.Tree == "2027" {
-			m.Set([]byte(levelRecord), Encode(true))
-		}
-		p := Proposal{ID: "id", Until: dayLength}
-		text, err := p.textToSign(State{m}, cmd.kind().(operatorAct))
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.WriteString(text + "\n")
 	}
-	want, err := os.ReadFile("testdata/golden/acts.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), b.String()); diff != "" {
-		t.Errorf("the texts changed (-want +got):\n%s", diff)
+}
+
+// diffGoldenAct compares the text of one of the goldenActs, at a feature level, with the file.
+func diffGoldenAct(t *testing.T, level uint32, index int) string {
+	m, _ := foundedAtLevel(t, level)
+	m.Set([]byte(archivePrefix+"2027"), Encode(Archive{Tree: "2027", Where: "s3://archive"}))
+	p := Proposal{ID: "id", Until: dayLength}
+	text := must(p.textToSign(State{m}, goldenActs()[index].kind().(operatorAct)))
+
+	golden := strings.SplitAfter(string(must(os.ReadFile("testdata/golden/acts.txt"))), "\n\n")
+	return cmp.Diff(golden[index], text+"\n")
+}
+
+// isPruneOfLevel0 is true for the one golden act whose text names no archive, as before levelPruneNamesArchive.
+func isPruneOfLevel0(act Command) bool { return act.Prune != nil && act.Prune.Tree == "2026" }
+
+// TestActsReadTheSameForEver: a node of another release must write the same text, or it would refuse the signatures.
+func TestActsReadTheSameForEver(t *testing.T) {
+	for i, act := range goldenActs() {
+		if isPruneOfLevel0(act) {
+			continue
+		}
+		if diff := diffGoldenAct(t, account.NewestLevel, i); diff != "" {
+			t.Errorf("the text changed (-want +got):\n%s", diff)
+		}
 	}
 }
 
@@ -526,21 +554,18 @@ func TestNoProposalIsKeptThatCantBeRead(t *testing.T) {
 	m.propose(t, "next", Command{SetRetention: &SetRetention{}})
 }
 
+// removeApprovedNode has operators approve a node and remove it. It returns how many nodes still wait for the safe.
+func removeApprovedNode(t *testing.T, level uint32) string {
+	m, c := foundedAtLevel(t, level)
+	approval := &ApproveNode{Member: Member{ID: "n9"}, Transport: []byte("key"), Until: dayLength}
+	m.carryOut(t, c, "approve", Command{ApproveNode: approval})
+	m.carryOut(t, c, "remove", Command{Retire: &Retire{ID: "n9"}})
+	return fmt.Sprintf("%d waiting", len(must(State{m}.Awaiting(1))))
+}
+
 // Operators may find out that one of them has tricked them. The next ceremony must not give that machine the keys.
 func TestANodeCanBeRemovedBeforeItGetsTheKeys(t *testing.T) {
-	for level, want := range map[uint32]int{1: 1, 2: 0} {
-		m, c := founded(t)
-		m.Set([]byte(levelRecord), Encode(Level{Number: level}))
-		for i, act := range []Command{
-			{ApproveNode: &ApproveNode{Member: Member{ID: "n9"}, Transport: []byte("key"), Until: dayLength}},
-			{Retire: &Retire{ID: "n9"}},
-		} {
-			p := m.propose(t, fmt.Sprint(i), act)
-			m.approve(t, c, "alice", p)
-			m.approve(t, c, "bob", p)
-		}
-		if waiting, err := (State{m}).Awaiting(1); err != nil || len(waiting) != want {
-			t.Errorf("level %d: %d nodes wait for the safe, want %d; %v", level, len(waiting), want, err)
-		}
+	if got := removeApprovedNode(t, account.NewestLevel); got != "0 waiting" {
+		t.Error(got)
 	}
 }

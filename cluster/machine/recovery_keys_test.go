@@ -9,7 +9,7 @@ import (
 )
 
 func TestRecoveryRecipientNeedsTheApprovedSafeAndNeverGoesBack(t *testing.T) {
-	m, _ := foundedAtLevel(t, LevelRecoveryKeys-1)
+	m, _ := founded(t)
 	approved, _ := m.storeFirstSafe(t)
 	other, _ := newSafe(t)
 	expect := func(safe *ecdsa.PrivateKey, version, number uint32, want account.Outcome) {
@@ -21,8 +21,6 @@ func TestRecoveryRecipientNeedsTheApprovedSafeAndNeverGoesBack(t *testing.T) {
 		}
 	}
 
-	expect(approved, 1, 0, account.RefusedByPolicy)
-	m.apply(t, Command{Raise: &Level{Number: LevelRecoveryKeys}})
 	expect(other, 1, 0, account.BadSignature)
 	expect(approved, 1, 5, account.Done)
 	expect(approved, 1, 5, account.Conflict)

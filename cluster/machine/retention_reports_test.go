@@ -13,12 +13,6 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-func newReportedLog(t *testing.T) *keptLog {
-	l := newKeptLog(t)
-	l.Set([]byte(levelRecord), Encode(Level{Number: LevelCopyReports}))
-	return l
-}
-
 // report has a keeper report a copy that begins at an index, after any changes to its statement.
 func (l *keptLog) report(keeper string, from int64, changes ...func(*CopyReport)) account.Outcome {
 	l.now++
@@ -48,7 +42,7 @@ func keepCopiesFrom(day account.Time, keeper *Keeper) *Command {
 }
 
 func TestCopiesMustReachBackAsFarAsAnyKeepersDid(t *testing.T) {
-	l := newReportedLog(t)
+	l := newKeptLog(t)
 	l.report("b", 0, func(r *CopyReport) { r.Finding = CopyUnverified })
 	l.report("a", bundleSize)
 	l.expectCopies("entries were deleted before there were keepers", CopyIntact, CopyUnverified)
@@ -75,11 +69,7 @@ func TestCopiesMustReachBackAsFarAsAnyKeepersDid(t *testing.T) {
 }
 
 func TestCopyReportMustBeSignedAndNew(t *testing.T) {
-	if got := newKeptLog(t).report("a", 0); got != account.RefusedByPolicy {
-		t.Errorf("a report below its level: %v", got)
-	}
-
-	l := newReportedLog(t)
+	l := newKeptLog(t)
 	l.report("a", oldSize, func(r *CopyReport) { r.Oldest = 0 })
 	for name, change := range map[string]func(*CopyReport){
 		"forged":          func(r *CopyReport) { r.Keeper = keeperNamed("b").Key },
@@ -103,7 +93,7 @@ func TestExpiryIgnoresSharedAndUnverifiedCopies(t *testing.T) {
 		"shared":     func(r *CopyReport) { r.Storage = StorageID{'a'} },
 		"unverified": func(r *CopyReport) { r.Finding = CopyUnverified },
 	} {
-		l := newReportedLog(t)
+		l := newKeptLog(t)
 		l.sign("a")
 		l.sign("b")
 		l.report("a", 0)
@@ -116,7 +106,7 @@ func TestExpiryIgnoresSharedAndUnverifiedCopies(t *testing.T) {
 }
 
 func TestExpiryWorksWithKeepersThatNeverReport(t *testing.T) {
-	l := newReportedLog(t)
+	l := newKeptLog(t)
 	l.sign("a")
 	l.sign("b")
 	l.expectExpiry("no reports", l.prove(oldSize), oldSize)
@@ -125,7 +115,7 @@ func TestExpiryWorksWithKeepersThatNeverReport(t *testing.T) {
 
 func TestStopDeletingEndsOpenProposalsThatDelete(t *testing.T) {
 	for _, hasKeepers := range []bool{true, false} {
-		l := newReportedLog(t)
+		l := newKeptLog(t)
 		l.Set([]byte(archivePrefix+"2026"), Encode(Archive{Tree: "2026", Size: keptSize}))
 		if !hasKeepers {
 			l.Delete([]byte(deletionRecord))
@@ -146,7 +136,7 @@ func TestStopDeletingEndsOpenProposalsThatDelete(t *testing.T) {
 }
 
 func TestSetRetentionTurnsDeletionOffOnlyWithZeroDays(t *testing.T) {
-	l := newReportedLog(t)
+	l := newKeptLog(t)
 	l.sign("a")
 	l.sign("b")
 	l.decide(&sevenDays, "alice", "bob")
@@ -164,26 +154,8 @@ func TestSetRetentionTurnsDeletionOffOnlyWithZeroDays(t *testing.T) {
 	}
 }
 
-func TestSetRetentionSignedAtLevel7IsRefusedAtLevel8(t *testing.T) {
-	l := newKeptLog(t)
-	open := l.decide(&sevenDays, "alice")
-	if !strings.Contains(open.Text, "\nautomatic deletion: on -> off\n") {
-		t.Fatalf("at level 7, operators sign:\n%s", open.Text)
-	}
-
-	l.Set([]byte(levelRecord), Encode(Level{Number: levelRetentionKeepsDeletion}))
-	if got := l.approve(t, l.operators, "bob", open); got != account.Conflict || l.keepDays(t) != 90 {
-		t.Errorf("the last approval is %v, and the log is kept for %d days", got, l.keepDays(t))
-	}
-
-	again := l.decide(&sevenDays, "alice", "bob")
-	if !strings.Contains(again.Text, "\nautomatic deletion: stays on\n") || l.keepDays(t) != 7 {
-		t.Errorf("the log is kept for %d days after:\n%s", l.keepDays(t), again.Text)
-	}
-}
-
 func TestCopyReportsHaveGoldenTexts(t *testing.T) {
-	l := newReportedLog(t)
+	l := newKeptLog(t)
 	report := CopyReport{Checked: 9, Finding: CopyIntact, Storage: StorageID{1}, Oldest: 2, Unbroken: 3, UnbrokenTime: 4}
 	got := string(report.Text("strongroom.example"))
 	addText := func(act operatorAct) {

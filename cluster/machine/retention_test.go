@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -40,9 +41,11 @@ type keptLog struct {
 
 const keptSize, oldSize = 4 * bundleSize, 2 * bundleSize
 
-func newKeptLog(t *testing.T) *keptLog {
+func newKeptLog(t *testing.T) *keptLog { return newKeptLogAtLevel(t, account.NewestLevel) }
+
+func newKeptLogAtLevel(t *testing.T, level uint32) *keptLog {
 	l := &keptLog{t: t, now: 92 * dayLength}
-	l.memory, l.operators = foundedAtLevel(t, LevelKeepers)
+	l.memory, l.operators = foundedAtLevel(t, level)
 	for i := range int64(keptSize) {
 		entry := audit.Entry{Index: i, Time: int64(timeOfEntry(i)), Operation: "remark", Outcome: "done"}
 		l.entries = append(l.entries, entry.AppendJSON(nil))
@@ -155,7 +158,7 @@ func TestExpiryNeedsAnApprovalInForce(t *testing.T) {
 	stop := &Command{StopDeleting: &StopDeleting{}}
 	for name, event := range map[string]func(*keptLog){
 		"only a stored retention": func(l *keptLog) { l.Delete([]byte(deletionRecord)) },
-		"a new plain retention":   func(l *keptLog) { l.decide(&sevenDays, "alice", "bob") },
+		"a retention for ever":    func(l *keptLog) { l.decide(&Command{SetRetention: &SetRetention{}}, "alice", "bob") },
 		"a replaced keeper":       func(l *keptLog) { l.decide(startDeleting("a", "c"), "alice", "bob") },
 		"a restore":               func(l *keptLog) { l.Set([]byte(epochRecord), Encode(account.Epoch{Number: 2})) },
 		"a clock that jumps":      func(l *keptLog) { l.now += copyLife + 1 },
@@ -261,8 +264,8 @@ func TestTreesExpireInOrder(t *testing.T) {
 	l.expectExpiry("after the older trees", l.prove(oldSize), oldSize)
 }
 
-func TestRetentionHasGoldenTexts(t *testing.T) {
-	l := newKeptLog(t)
+// diffGoldenTexts compares the texts that keepers and operators sign with a wanted text.
+func (l *keptLog) diffGoldenTexts(want string) string {
 	statement := LogCopy{From: 256, Size: 1000, Root: [32]byte{1}, Verified: dayLength}
 	got := string(statement.Text("strongroom.example/log/2026"))
 	for _, act := range []operatorAct{
@@ -273,10 +276,14 @@ func TestRetentionHasGoldenTexts(t *testing.T) {
 		l.check(err)
 		got += "\n" + text
 	}
+	return cmp.Diff(want, got)
+}
 
-	want, err := os.ReadFile("testdata/golden/retention.txt")
-	l.check(err)
-	if diff := cmp.Diff(string(want), got); diff != "" {
+// The file is from when each new retention turned the automatic deletion off. Only that line differs.
+func TestRetentionHasGoldenTexts(t *testing.T) {
+	golden := string(must(os.ReadFile("testdata/golden/retention.txt")))
+	want := strings.Replace(golden, "deletion: on -> off\n", "deletion: stays on\n"+deletionEffectLine+"\n", 1)
+	if diff := newKeptLog(t).diffGoldenTexts(want); diff != "" {
 		t.Errorf("the texts changed (-want +got):\n%s", diff)
 	}
 }

@@ -16,7 +16,6 @@ func TestHandoverWaitsForTheOldMajority(t *testing.T) {
 		r.memory = state.memory
 	}
 	changeAll(all, "n3", func(m *Member) { m.Joined = false })
-	state.Set([]byte(levelRecord), Encode(Level{Number: levelSignerChanges}))
 	change := func(c Command) {
 		applied, err := (&Machine{}).Apply(state, c.Encode())
 		if err != nil {
@@ -63,14 +62,18 @@ func TestHandoverWaitsForTheOldMajority(t *testing.T) {
 	expectSizes("one of two is no majority", "[]")
 }
 
-func TestSignerChangeIsLoggedFromItsLevelOn(t *testing.T) {
-	for level, want := range map[uint32]bool{levelSignerChanges - 1: false, levelSignerChanges: true} {
-		m := replicas(t, 100)[0].memory
-		m.Set([]byte(levelRecord), Encode(Level{Number: level}))
-		detail := m.applyAndListDetails(t, Command{Retire: &Retire{ID: "n3"}})[audit.OpChangeSigners]
-		if strings.HasPrefix(detail, "removed d.test/node/n3+") != want || (m[handoversRecord] != nil) != want {
-			t.Errorf("level %d logs %q", level, detail)
-		}
+// removeSigner removes a node that signs the log, and says whether the log and the state record the change of signers.
+func removeSigner(t *testing.T, level uint32) string {
+	m := replicas(t, 100)[0].memory
+	m.setLevel(level)
+	detail := m.applyAndListDetails(t, Command{Retire: &Retire{ID: "n3"}})[audit.OpChangeSigners]
+	isLogged := strings.HasPrefix(detail, "removed d.test/node/n3+")
+	return fmt.Sprintf("logged %t, stored %t", isLogged, m[handoversRecord] != nil)
+}
+
+func TestSignerChangeIsLogged(t *testing.T) {
+	if got := removeSigner(t, account.NewestLevel); got != "logged true, stored true" {
+		t.Error(got)
 	}
 }
 
@@ -78,7 +81,6 @@ func TestSignerChangeOfAFirstNodeNamesWhoCreatedTheCluster(t *testing.T) {
 	all := replicas(t, 100)
 	changeAll(all, "n3", func(m *Member) { m.Joined = false })
 	m, creation := all[0].memory, &CreateCluster{Nodes: []ApproveNode{{Member: Member{ID: "n3"}}}}
-	m.Set([]byte(levelRecord), Encode(Level{Number: levelSignerChanges}))
 	m.Set([]byte(orderPrefix+creation.orderName(0)), Encode(Proposal{Act: Command{CreateCluster: creation}, Yes: []string{"alice", "bob"}}))
 	if detail := m.applyAndListDetails(t, Command{Join: &Join{ID: "n3"}})[audit.OpChangeSigners]; !strings.HasSuffix(detail, "approved by alice bob") {
 		t.Errorf("the detail is %q", detail)

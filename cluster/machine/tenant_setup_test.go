@@ -17,9 +17,12 @@ import (
 )
 
 const (
-	setupPortal = "spiffe://test/tenant/acme/frontend/portal"
-	setupRadius = "spiffe://test/tenant/acme/verifier/radius"
+	setupPortal  = "spiffe://test/tenant/acme/frontend/portal"
+	setupRadius  = "spiffe://test/tenant/acme/verifier/radius"
+	setupAuditor = "spiffe://test/auditor/siem"
 )
+
+var exampleGateway = Webhook{URL: "https://sms.acme.example", Version: 1}
 
 func exampleSetup() *SetUpTenant {
 	return &SetUpTenant{
@@ -31,12 +34,6 @@ func exampleSetup() *SetUpTenant {
 			{Identity: setupRadius, Key: [32]byte{2}, RenewUntil: 9 * dayLength, Life: 3 * dayLength},
 		},
 	}
-}
-
-func foundedAtLevel(t *testing.T, level uint32) (memory, council) {
-	m, c := founded(t)
-	m.Set([]byte(levelRecord), Encode(Level{Number: level}))
-	return m, c
 }
 
 // approveAndListEntries has alice and bob approve. It returns the entries that the act has left, without that of the approval.
@@ -58,7 +55,11 @@ func (m memory) approveAndListEntries(t *testing.T, c council, p Proposal) (entr
 
 // The bytes and the text never change: nodes of all releases have to agree on them.
 func TestSetupHasGoldenBytesAndText(t *testing.T) {
-	m, _ := foundedAtLevel(t, 5)
+	expectGoldenSetup(t, account.NewestLevel)
+}
+
+func expectGoldenSetup(t *testing.T, level uint32) {
+	m, _ := foundedAtLevel(t, level)
 	m.Set(clientKey([32]byte{3}), Encode(Client{Identity: setupRadius, Key: [32]byte{3}, Renewed: true}))
 	act := Command{SetUpTenant: exampleSetup()}
 	text, errText := os.ReadFile("testdata/golden/set-up-tenant.txt")
@@ -75,42 +76,77 @@ func TestSetupHasGoldenBytesAndText(t *testing.T) {
 	}
 }
 
+// setupFormerPolicy is the policy that a drawn setup replaces.
+var setupFormerPolicy = account.Policy{AllowImport: true, Recovery: account.RecoveryPolicy{Allow: true}}
+
+// drawSetup returns a random setup, and its single acts in order. It stores keys that the admissions may clash with.
+func (m memory) drawSetup(random *rand.Rand) (q *SetUpTenant, singles []Command) {
+	isOneIn := func(n int) bool { return random.IntN(n) == 0 }
+	q = &SetUpTenant{Tenant: "acme"}
+
+	if !isOneIn(4) {
+		q.Policy = &account.Policy{AllowImport: isOneIn(4), AllowReveal: isOneIn(4), EnforceStepUps: isOneIn(4)}
+		q.Policy.Managed, q.Policy.Recovery.Allow = isOneIn(4), isOneIn(2)
+		singles = append(singles, Command{SetPolicy: &SetPolicy{"acme", *q.Policy}})
+	}
+	if isOneIn(4) {
+		q.Frontend = exampleSetup().Frontend
+		singles = append(singles, Command{SetWebhook: &SetWebhook{"acme", ToFrontend, *q.Frontend}})
+	}
+	if isOneIn(4) {
+		q.Gateway = &exampleGateway
+		singles = append(singles, Command{SetWebhook: &SetWebhook{"acme", ToGateway, *q.Gateway}})
+	}
+
+	for i, identity := range []string{setupPortal, setupRadius, "spiffe://test/tenant/acme/enroller/directory", setupAuditor} {
+		key := [32]byte{byte(i + 1)}
+		switch random.IntN(6) {
+		case 0:
+			m.Set(clientKey(key), Encode(Client{Identity: identity, Key: key, Suspended: isOneIn(2)}))
+		case 1:
+			m.Set(clientKey(key), Encode(Client{Identity: "spiffe://test/auditor/ada", Key: key}))
+		case 2:
+			former := [32]byte{byte(i + 1), 1}
+			m.Set(clientKey(former), Encode(Client{Identity: identity, Key: former}))
+		}
+		if !isOneIn(4) {
+			continue
+		}
+
+		admission := AdmitClient{Identity: identity, Key: key, RenewUntil: 9 * dayLength}
+		if isOneIn(2) {
+			admission.RenewUntil = NoAdmissionEnd
+		}
+		if identity == setupAuditor {
+			admission.NamesOf, admission.NoNameSearch = []string{"acme"}, isOneIn(2)
+			q.Auditors = append(q.Auditors, admission)
+		} else {
+			q.Clients = append(q.Clients, admission)
+		}
+		singles = append(singles, Command{AdmitClient: &admission})
+	}
+	return q, singles
+}
+
+// authorityPattern matches the end of an entry that names the proposal, which differs between a setup and its parts.
+var authorityPattern = regexp.MustCompile(`(, )?proposal \w+, proposed by alice, approved by alice( bob)?$`)
+
+func withoutAuthority(entries []string) (plain []string) {
+	for _, entry := range entries {
+		plain = append(plain, authorityPattern.ReplaceAllString(entry, ""))
+	}
+	return plain
+}
+
 // The model of a setup is its single acts, one after the other, undone if one of them fails.
 func TestSetupDoesWhatItsSingleActsDo(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	identities := []string{setupPortal, setupRadius, "spiffe://test/tenant/acme/enroller/directory"}
-	start, c := foundedAtLevel(t, 5)
-	seen := map[string]int{}
+	start, c := founded(t)
+	start.Set([]byte(policyPrefix+"acme"), Encode(setupFormerPolicy))
+	var history strings.Builder // what the rounds have reached
 	for round := range 150 {
 		m := maps.Clone(start)
-		m.Set([]byte(policyPrefix+"acme"), Encode(account.Policy{AllowImport: true}))
-		q := &SetUpTenant{Tenant: "acme"}
-		var singles []Command
-		if random.IntN(4) > 0 {
-			q.Policy = &account.Policy{AllowImport: random.IntN(4) == 0, AllowReveal: random.IntN(3) == 0}
-			q.Policy.Managed = random.IntN(3) == 0
-			singles = append(singles, Command{SetPolicy: &SetPolicy{"acme", *q.Policy}})
-		}
-		if random.IntN(3) == 0 {
-			q.Frontend = exampleSetup().Frontend
-			singles = append(singles, Command{SetWebhook: &SetWebhook{"acme", ToFrontend, *q.Frontend}})
-		}
-		for i, identity := range identities {
-			key := [32]byte{byte(i + 1)}
-			switch random.IntN(6) {
-			case 0:
-				m.Set(clientKey(key), Encode(Client{Identity: identity, Key: key, Suspended: random.IntN(2) == 0}))
-			case 1:
-				m.Set(clientKey(key), Encode(Client{Identity: "spiffe://test/auditor/ada", Key: key}))
-			case 2:
-				former := [32]byte{byte(i + 1), 1}
-				m.Set(clientKey(former), Encode(Client{Identity: identity, Key: former}))
-			}
-			if random.IntN(3) == 0 {
-				a := AdmitClient{Identity: identity, Key: key, RenewUntil: 9 * dayLength}
-				q.Clients, singles = append(q.Clients, a), append(singles, Command{AdmitClient: &a})
-			}
-		}
+		q, singles := m.drawSetup(random)
 		if len(singles) == 0 {
 			continue
 		}
@@ -124,7 +160,7 @@ func TestSetupDoesWhatItsSingleActsDo(t *testing.T) {
 				t.Errorf("round %d: the text lacks\n%s", round, lines)
 			}
 			needed = max(needed, part.Needed)
-			entries := model.approveAndListEntries(t, c, part)
+			entries := withoutAuthority(model.approveAndListEntries(t, c, part))
 			if result := strings.Fields(entries[0])[1]; outcome == "done" && result != "done" {
 				outcome, wantEntries = result, entries
 			} else if outcome == "done" {
@@ -134,17 +170,28 @@ func TestSetupDoesWhatItsSingleActsDo(t *testing.T) {
 		if outcome != "done" {
 			model = maps.Clone(m)
 		}
+
 		wantEntries = slices.Insert(wantEntries, 0, "set-up-tenant "+outcome+" acme  ")
-		if diff := cmp.Diff(wantEntries, m.approveAndListEntries(t, c, p)); diff != "" {
+		if diff := cmp.Diff(wantEntries, withoutAuthority(m.approveAndListEntries(t, c, p))); diff != "" {
 			t.Errorf("round %d: the log (-want +got):\n%s", round, diff)
 		}
 		if p.Needed != needed || !m.apart().equal(model.apart()) {
 			t.Errorf("round %d: %d operators sign, want %d; or the states differ:\n%s", round, p.Needed, needed, p.Text)
 		}
-		seen[fmt.Sprint(outcome, needed)]++
+
+		fmt.Fprintf(&history, "%s with %d operators\n", outcome, needed)
+		if outcome == "done" {
+			fmt.Fprintf(&history, "%s%d tightenings\n", p.Text, m.count(tighteningsPrefix))
+		}
 	}
-	if seen["done1"] == 0 || seen["done2"] == 0 || seen["exists2"] == 0 {
-		t.Errorf("the rounds miss a case: %v", seen)
+
+	for _, want := range []string{
+		"done with 1 operators", "done with 2 operators", "exists with 2 operators", "1 tightenings",
+		"destination: gateway", `role: "auditor"`, noNameSearchLine, UntilSuspendedText, "enforce_step_ups",
+	} {
+		if !strings.Contains(history.String(), want) {
+			t.Errorf("no round has reached the case %q", want)
+		}
 	}
 }
 
@@ -167,7 +214,7 @@ func TestSetupThatNoNodeMakesIsRefused(t *testing.T) {
 			}
 		},
 	} {
-		m, _ := foundedAtLevel(t, 5)
+		m, _ := founded(t)
 		q := exampleSetup()
 		spoil(q)
 		propose := &Propose{ID: idOf("x"), By: "alice", Until: dayLength, Act: Command{SetUpTenant: q}}
@@ -177,29 +224,14 @@ func TestSetupThatNoNodeMakesIsRefused(t *testing.T) {
 	}
 }
 
-func TestSetupWaitsForLevel5(t *testing.T) {
-	m, c := foundedAtLevel(t, 4)
-	before := m.apart()
-	p := m.propose(t, "one", Command{SetUpTenant: exampleSetup()})
-	m.approve(t, c, "alice", p)
-	got := m.approve(t, c, "bob", p)
-	if got != account.RefusedByPolicy || !m.apart().equal(before) {
-		t.Errorf("at level 4: %v", got)
-	}
-}
-
-func TestSetupWithAuditorOrGatewayWaitsForLevel6(t *testing.T) {
+func TestSetupShowsItsAuditorsAndItsGateway(t *testing.T) {
 	for line, q := range map[string]*SetUpTenant{
-		`role: "auditor"`:      {Tenant: "acme", Auditors: []AdmitClient{{Identity: "spiffe://test/auditor/siem", RenewUntil: dayLength}}},
-		"destination: gateway": {Tenant: "acme", Gateway: &Webhook{URL: "https://sms.acme.example", Version: 1}},
+		`role: "auditor"`:      {Tenant: "acme", Auditors: []AdmitClient{{Identity: setupAuditor, RenewUntil: dayLength}}},
+		"destination: gateway": {Tenant: "acme", Gateway: &exampleGateway},
 	} {
-		for level, want := range map[uint32]account.Outcome{5: account.RefusedByPolicy, 6: account.Done} {
-			m, c := foundedAtLevel(t, level)
-			p := m.propose(t, "one", Command{SetUpTenant: q})
-			m.approve(t, c, "alice", p)
-			if got := m.approve(t, c, "bob", p); got != want || !strings.Contains(p.Text, line) {
-				t.Errorf("at level %d: %v, want %v and %s:\n%s", level, got, want, line, p.Text)
-			}
+		m, _ := founded(t)
+		if p := m.propose(t, "one", Command{SetUpTenant: q}); !strings.Contains(p.Text, line) {
+			t.Errorf("the text lacks %s:\n%s", line, p.Text)
 		}
 	}
 }
@@ -212,7 +244,7 @@ func TestSetupAndProposalsAboutItsPartsEndEachOther(t *testing.T) {
 		"last client": {AdmitClient: &AdmitClient{Identity: setupRadius, Key: [32]byte{7}, RenewUntil: dayLength}},
 	} {
 		for winner := range 2 {
-			m, c := foundedAtLevel(t, 5)
+			m, c := founded(t)
 			both := []Proposal{m.propose(t, "setup", Command{SetUpTenant: exampleSetup()}), m.propose(t, "single", single)}
 			m.approveAndListEntries(t, c, both[winner])
 			if got := m.approve(t, c, "carol", both[1-winner]); got != account.Ended {

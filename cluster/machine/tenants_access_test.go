@@ -27,7 +27,7 @@ func newLargestAccessPolicy() account.Policy {
 }
 
 func TestLargestAccessPolicyFitsIntoOneSetup(t *testing.T) {
-	m, c := foundedAtLevel(t, account.LevelAccessRules)
+	m, c := founded(t)
 	setup := exampleSetup()
 	setup.Policy = new(newLargestAccessPolicy())
 	p := m.propose(t, "one", Command{SetUpTenant: setup})

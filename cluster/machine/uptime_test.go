@@ -102,7 +102,7 @@ func TestRestoreStopsOnlyAClusterThatWasDown(t *testing.T) {
 		"daily keys, restarted for upgrade": {events{publishKeys(0), returnAt(60)}, wasRunning, stops},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, operators := foundedAtLevel(t, LevelTimestamps)
+			m, operators := founded(t)
 			m[policyPrefix+"acme"] = Encode(account.Policy{})
 			for _, event := range c.events {
 				event(t, m, operators)
@@ -144,18 +144,9 @@ func TestUptimeReplaysWhatTheStateLacks(t *testing.T) {
 	}
 }
 
-func TestTimestampNeedsTheLeaderAndItsLevel(t *testing.T) {
+func TestTimestampNeedsTheLeader(t *testing.T) {
 	cmd := LogCommand{Time: uptimeStart, Node: "n2", Timestamp: &Timestamp{Term: 1}}
 	if new(Machine).Check(cmd.Encode(), "n2", int64(uptimeStart)) == nil {
 		t.Error("a follower may propose a timestamp")
-	}
-
-	m, operators := foundedAtLevel(t, LevelTimestamps-1)
-	must(new(Machine).Apply(m, cmd.Encode()))
-	approveAt(1, sevenDays, "alice", "bob")(t, m, operators)
-
-	var fields map[int]any
-	if err := Decode(Encode(must(State{m}.Standing())), &fields); err != nil || fields[9] != nil || m[uptimeRecord] != nil {
-		t.Errorf("the state or the standing has a record that 1.9.0 doesn't know: %v, %v", fields[9], err)
 	}
 }

@@ -3,7 +3,9 @@ package machine
 import (
 	"bytes"
 	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/sha256"
+	"crypto/x509"
 	"fmt"
 	"maps"
 	"strings"
@@ -50,6 +52,29 @@ func (m memory) wrapping(t *testing.T) Wrapping {
 	return w
 }
 
+// identityOf returns the identity key of a node, which follows from its id.
+func identityOf(node string) *ecdsa.PrivateKey {
+	secret := sha256.Sum256([]byte("identity of " + node))
+	return must(ecdsa.ParseRawPrivateKey(elliptic.P256(), secret[:]))
+}
+
+// identityKeyOf returns the public half of identityOf, as PKIX DER.
+func identityKeyOf(node string) []byte {
+	return must(x509.MarshalPKIXPublicKey(identityOf(node).Public()))
+}
+
+// addMember stores a member that has joined, and that can sign with identityOf.
+func (m memory) addMember(id string) {
+	m.storeMember(Member{ID: id, IdentityKey: identityKeyOf(id), Joined: true})
+}
+
+// holdKeys has a member sign and send its report of the versions that it holds.
+func (m memory) holdKeys(t *testing.T, held HoldKeys) {
+	t.Helper()
+	held.Signature = signWith(t, identityOf(held.Node), held.Text("one"))
+	m.apply(t, Command{Node: held.Node, HoldKeys: &held})
+}
+
 // rotate makes another version active, for the members that a test has set. It returns the key of its safe.
 func (m memory) rotate(t *testing.T, c council, version uint32) *ecdsa.PrivateKey {
 	t.Helper()
@@ -71,7 +96,7 @@ func (m memory) rotate(t *testing.T, c council, version uint32) *ecdsa.PrivateKe
 		if got := m.apply(t, Command{Activate: &Activate{Version: version}}); got != account.TooSoon {
 			t.Errorf("%d of %d nodes have it, and it is active: %v", i, len(nodes), got)
 		}
-		m.apply(t, Command{HoldKeys: &HoldKeys{Node: n.ID, Versions: []uint32{version - 1, version}}})
+		m.holdKeys(t, HoldKeys{Node: n.ID, Versions: []uint32{version - 1, version}})
 	}
 	if got := m.apply(t, Command{Activate: &Activate{Version: version}}); got != account.Done {
 		t.Errorf("all nodes have it: %v", got)
@@ -87,8 +112,8 @@ func (m memory) sealAgain(t *testing.T, safe *ecdsa.PrivateKey, atOnce int, next
 	if _, err := (State{m}).OldAccounts(&w, func(_, name string, s *account.State) bool {
 		old := s.Credentials[0].Seed
 		q.Seeds = append(q.Seeds, ReplacementSeed{Was: sha256.Sum256(old), Seed: next(name)})
-		q.Resealed = append(q.Resealed, NewResealed(sha256.Sum256(blobOf(t, old)), blobOf(t, next(name))),
-			NewResealed(PlacedSeed{Binding("acme", name, &s.Credentials[0]), old}.Hash(), next(name)))
+		placed := PlacedSeed{Binding("acme", name, &s.Credentials[0]), old}
+		q.Resealed = append(q.Resealed, NewResealed(placed.Hash(), next(name)))
 		return len(q.Seeds) < atOnce
 	}); err != nil {
 		t.Fatal(err)
@@ -124,7 +149,7 @@ func (m memory) reseal(t *testing.T, safe *ecdsa.PrivateKey, atOnce int) (comman
 func TestAVersionLivesUntilNothingNeedsIt(t *testing.T) {
 	m, c := founded(t)
 	for _, id := range []string{"n1", "n2"} {
-		m.Set([]byte(memberPrefix+id), Encode(Member{ID: id, IdentityKey: []byte(id), Joined: true}))
+		m.addMember(id)
 	}
 	for i := range 10 {
 		m.enrol(t, fmt.Sprint("person", i), 1)
@@ -143,7 +168,7 @@ func TestAVersionLivesUntilNothingNeedsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range nodes { // so that only the seeds need the old version
-		m.apply(t, Command{HoldKeys: &HoldKeys{Node: n.ID, Versions: []uint32{1, 2}, Opened: 2}})
+		m.holdKeys(t, HoldKeys{Node: n.ID, Versions: []uint32{1, 2}, Opened: 2})
 	}
 	if got := retire(1); got != account.TooSoon {
 		t.Errorf("retiring what seals ten seeds: %v", got)
@@ -169,7 +194,7 @@ func TestAVersionLivesUntilNothingNeedsIt(t *testing.T) {
 		if got := retire(1); got != account.TooSoon {
 			t.Errorf("%d of %d nodes have opened the cluster's keys: %v", i, len(nodes), got)
 		}
-		m.apply(t, Command{HoldKeys: &HoldKeys{Node: n.ID, Versions: []uint32{4}, Opened: 4}})
+		m.holdKeys(t, HoldKeys{Node: n.ID, Versions: []uint32{4}, Opened: 4})
 	}
 	for version, want := range map[uint32]account.Outcome{
 		1: account.Done, 2: account.Done, 3: account.Done, 4: account.NotFound,
@@ -203,6 +228,7 @@ func TestOnlyTheSafeReplacesSeeds(t *testing.T) {
 	own, _ := newSafe(t)
 	right := func(name string) []byte { return seedOf(name, 2) }
 	rubbish := func(string) []byte { return seedOf("rubbish", 2) }
+	nothing := func(string) []byte { return nil }
 	before := maps.Clone(m)
 	for name, x := range map[string]struct {
 		want account.Outcome
@@ -220,9 +246,11 @@ func TestOnlyTheSafeReplacesSeeds(t *testing.T) {
 				q.Seeds[i].Seed = rubbish("")
 			}
 		}},
-		"what the safe couldn't open": {account.Done, m.sealAgain(t, safe, 9, func(string) []byte {
-			return Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA1})
-		}), func(*ReplaceSeals) {}},
+		"what the safe couldn't open": {account.Done, m.sealAgain(t, safe, 9, nothing), func(q *ReplaceSeals) {
+			for i := range q.Seeds {
+				q.Seeds[i].Seed = Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA1})
+			}
+		}},
 		"another hash": {account.Done, m.sealAgain(t, safe, 9, right), func(q *ReplaceSeals) {
 			for i := range q.Seeds {
 				q.Seeds[i].Seed = Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA256, Blob: blobOf(t, q.Seeds[i].Seed)})
@@ -241,13 +269,6 @@ func TestOnlyTheSafeReplacesSeeds(t *testing.T) {
 	}
 	if m.reseal(t, safe, 9); m.wrapping(t).Cursor != nil {
 		t.Error("the safe can't seal the seeds again")
-	}
-	m.Delete([]byte(levelRecord)) // a node replays what an earlier release has committed
-	m.enrol(t, "late", 1)
-	q := m.sealAgain(t, safe, 9, right)
-	q.Resealed, q.Signature = nil, nil
-	if m.apply(t, Command{ReplaceSeals: q}); m.wrapping(t).Cursor != nil {
-		t.Error("an old command is decided by new rules")
 	}
 }
 
@@ -317,7 +338,9 @@ func TestADamagedSeedHoldsUpNobody(t *testing.T) {
 	}
 	twin.Credentials[0].Seed = state.Credentials[0].Seed
 	m.Set(accountKey("acme", "c"), account.EncodeState(twin))
-	found := &ReplaceSeals{Version: 2, Damaged: []DamagedSeed{damaged}}
+	refusal := NewResealed(placedAt("b", state.Credentials[0].Seed).Hash(), nil)
+	found := &ReplaceSeals{Version: 2, Damaged: []DamagedSeed{damaged}, Resealed: []Resealed{refusal}}
+	found.Signature = signWith(t, safe, ResealedText("one", 2, found.Resealed))
 	if got := m.apply(t, Command{ReplaceSeals: found}); got != account.Done {
 		t.Fatal(got)
 	}
@@ -335,7 +358,7 @@ func TestADamagedSeedHoldsUpNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
-		m.apply(t, Command{HoldKeys: &HoldKeys{Node: n.ID, Versions: []uint32{1, 2}, Opened: 2}})
+		m.holdKeys(t, HoldKeys{Node: n.ID, Versions: []uint32{1, 2}, Opened: 2})
 	}
 	retirable := func(want account.Outcome) {
 		t.Helper()
@@ -346,21 +369,16 @@ func TestADamagedSeedHoldsUpNobody(t *testing.T) {
 	retirable(account.TooSoon)
 	m.Delete(accountKey("acme", "b"))
 	retirable(account.Done)
-	many := &ReplaceSeals{Version: 2, Damaged: make([]DamagedSeed, maxDamaged+1)}
-	if got := m.apply(t, Command{ReplaceSeals: many}); got != account.TooMany {
-		t.Errorf("so many are damaged that something else is wrong: %v", got)
-	}
 }
 
 // TestNoLeaderSaysWhatOthersHaveOpened: it could spoil the tags of the cluster's keys, and say that all members have opened them.
 // When operators retire the old version, the good records would be gone, and no node could start again.
 func TestNoLeaderSaysWhatOthersHaveOpened(t *testing.T) {
 	m, c := founded(t)
-	m.Delete([]byte(memberPrefix)) // the founder, which has no keys here
-	key, public := newSafe(t)
-	m.Set([]byte(memberPrefix+"n1"), Encode(Member{ID: "n1", IdentityKey: public, Joined: true}))
+	m.Delete([]byte(memberPrefix)) // so that n1 is the only member
+	m.addMember("n1")
+	key := identityOf("n1")
 	m.reseal(t, m.rotate(t, c, 2), 1)
-	m.apply(t, Command{Raise: &Level{Number: 2}})
 	before := HoldKeys{Node: "n1", Versions: []uint32{1, 2}}
 	opened := HoldKeys{Node: "n1", Versions: []uint32{1, 2}, Opened: 2}
 	for name, x := range map[string]struct {
@@ -382,15 +400,18 @@ func TestNoLeaderSaysWhatOthersHaveOpened(t *testing.T) {
 	}
 }
 
-// An attacker on a node can fill the list. When people have removed these credentials, sealing has to go on.
+// An attacker on a node can fill the list. Once people have removed these credentials, they must not count any more.
 func TestRemovedSeedsLeaveTheListOfDamagedOnes(t *testing.T) {
 	m, c := founded(t)
-	m.rotate(t, c, 2)
-	m.apply(t, Command{Raise: &Level{Number: 2}})
+	safe := m.rotate(t, c, 2)
 	for i := range maxDamaged + 1 { // none of these credentials is there
 		q := &ReplaceSeals{Version: 2, Damaged: []DamagedSeed{{Tenant: "acme", Account: fmt.Sprint(i)}}}
+		q.Signature = signWith(t, safe, ResealedText("one", 2, nil))
 		if got := m.apply(t, Command{ReplaceSeals: q}); got != account.Done {
 			t.Fatalf("damaged seed %d: %v", i+1, got)
 		}
+	}
+	if left := must(State{m}.CountDamaged(new(m.wrapping(t)))); left != 0 {
+		t.Errorf("%d seeds still count as damaged", left)
 	}
 }
