@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"crypto"
+	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
 	"slices"
@@ -69,6 +70,7 @@ func TestTwoHistoriesAreFound(t *testing.T) {
 			cmd := machine.LogCommand{Time: now(), Node: id, Sign: &machine.Sign{
 				Tree: intent.Tree, Size: intent.Size, Root: intent.Root, Effects: intent.Effects, Log: lines.Log, Cosigner: lines.Cosigner,
 			}}
+			cmd.Sign.EffectsSignature = ed25519.Sign(stateKey(id), cmd.Sign.EffectsText(clustertest.TrustDomain))
 			if err := u.append(v, cmd.Encode()); err != nil {
 				t.Fatal(err)
 			}

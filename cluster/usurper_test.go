@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -21,30 +20,37 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// startReal starts three nodes with the machine of the product. The test knows their log keys: see stateKey.
+// startReal starts three nodes with the machine of the product, at the newest feature level. The cluster has no
+// operators, so acts need no proposal. The test knows the nodes' log keys: see stateKey.
 func startReal(t *testing.T, prepare ...func(*testCluster)) *testCluster {
 	t.Helper()
-	c := startCluster(t, 3, nil, func(cfg *cluster.Config) { cfg.Machine, cfg.Heartbeat = &machine.Machine{}, time.Second }, prepare...)
-	for i := range 3 {
-		m := machine.Member{ID: fmt.Sprintf("n%d", i), Joined: i == 0}
-		var err error
-		if m.LogKey, err = x509.MarshalPKIXPublicKey(stateKey(m.ID).Public()); err != nil {
-			t.Fatal(err)
-		}
-		token := sha256.Sum256([]byte(m.ID))
-		all := []machine.Command{
-			{AddToken: &machine.AddToken{Hash: token, Expires: now() + 100_000}},
-			{Admit: &machine.Admit{Token: token, Member: m}},
-			{Join: &machine.Join{ID: m.ID}},
-		}
-		if i == 0 {
-			all = []machine.Command{{Found: &machine.Found{Cluster: machine.Cluster{ID: "one", TrustDomain: clustertest.TrustDomain}, Member: m}}}
-		}
-		for _, cmd := range all {
-			c.order(t, cmd)
-		}
+	c := startCluster(t, 3, nil, func(cfg *cluster.Config) {
+		cfg.Machine, cfg.Level, cfg.Heartbeat = &machine.Machine{}, account.NewestLevel, time.Second
+	}, prepare...)
+
+	founder := newRealMember(t, "n0")
+	founder.Joined = true
+	c.order(t, machine.Command{Found: &machine.Found{
+		Cluster: machine.Cluster{ID: "one", TrustDomain: clustertest.TrustDomain}, Member: founder,
+		Level: &machine.Level{Number: account.NewestLevel},
+	}})
+
+	for _, id := range []string{"n1", "n2"} {
+		member := newRealMember(t, id)
+		c.order(t, machine.Command{ApproveNode: &machine.ApproveNode{Member: member, Until: now() + 100_000}})
+		c.order(t, machine.Command{Admit: &machine.Admit{Token: machine.JoinHash(member, nil), Member: member}})
+		c.order(t, machine.Command{Join: &machine.Join{ID: id}})
 	}
 	return c
+}
+
+func newRealMember(t *testing.T, id string) machine.Member {
+	t.Helper()
+	logKey, err := x509.MarshalPKIXPublicKey(stateKey(id).Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return machine.Member{ID: id, LogKey: logKey}
 }
 
 func now() account.Time { return account.Time(time.Now().UnixMilli()) }

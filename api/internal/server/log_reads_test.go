@@ -76,7 +76,7 @@ func (r records) Scan(prefix, from []byte, fn func(key, value []byte) bool) erro
 
 func TestNamesComeOnceAndOnlyOfGrantedAccounts(t *testing.T) {
 	create := &account.Command{Time: 1, Salt: make([]byte, account.SaltSize), Create: &account.Create{}}
-	created := account.Apply(account.Policy{}, nil, create).Next
+	created := account.Apply(account.Policy{Level: account.NewestLevel}, nil, create).Next
 	guessed := &account.State{Version: created.Version, Phantom: true, Salt: created.Salt, Time: created.Time}
 	state := records{}
 	var want, got []string
