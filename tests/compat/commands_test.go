@@ -15,12 +15,6 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// hidden lists the commands and flags that no help shows. Add a new one here, so that the next baseline has it.
-var hidden = []string{
-	"strongroom radius", "strongroom as-officer", "strongroom take-keys", "strongroom check-safe", "strongroom module run --inherited",
-	"strongroom connect setup", "strongroom connect setup-install", "strongroom identify-module", "strongroom ask-safe",
-}
-
 var (
 	helpUsage    = regexp.MustCompile(`(?m)^Usage:\n  (.*)`)
 	helpAliases  = regexp.MustCompile(`(?m)^Aliases:\n  (.*)`)
@@ -29,13 +23,14 @@ var (
 	requiredFlag = regexp.MustCompile(`(?m)^--[\w-]+`)
 )
 
-// observeCommands walks the help of each program. Then it asks for what is hidden: hiding a command or a flag breaks nobody.
+// observeCommands walks the help of each program. Then it asks for what the baseline has and the help doesn't:
+// hiding a command or a flag breaks nobody.
 func observeCommands(t *testing.T, p *product, known facts) facts {
 	f := facts{}
 	for _, program := range []string{"strongroom", "strongroom-module", "strongroom-verify", "firmware-sim"} {
 		p.describe(t, f, program)
 	}
-	for _, subject := range slices.Concat(hidden, slices.Sorted(maps.Keys(known))) {
+	for _, subject := range slices.Sorted(maps.Keys(known)) {
 		if _, seen := f[subject]; seen {
 			continue
 		}

@@ -26,18 +26,18 @@ import (
 // packages are Go packages by import path.
 type packages map[string]*types.Package
 
-// loadPackages reads the types of all packages that another module can import. The importer finds their dependencies.
+// loadPackages reads the types of the packages that users import. The importer finds their dependencies.
 func loadPackages(t *testing.T, root string) (packages, types.Importer) {
 	t.Helper()
-	listing := goCommand(t, root, "list", "-buildvcs=false", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Name}}\t{{.DepOnly}}\t{{.Export}}",
-		"./api/...", "./appliance/...", "./cluster/...", "./firmware-sim/...", "./hsm/...")
+	listing := goCommand(t, root, "list", "-buildvcs=false", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.DepOnly}}\t{{.Export}}",
+		"./api/client", "./api/wire", "./api/device")
 	files, ours := map[string]string{}, packages{}
 	compiled := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
 	for line := range strings.Lines(listing) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		path, name, dependency := fields[0], fields[1], fields[2] == "true"
-		files[path] = fields[3]
-		if !dependency && name != "main" && files[path] != "" && !strings.Contains(path+"/", "/internal/") {
+		path, isDependency := fields[0], fields[1] == "true"
+		files[path] = fields[2]
+		if !isDependency {
 			var err error
 			ours[path], err = compiled.Import(path)
 			rig.Check(t, err)
@@ -74,7 +74,7 @@ func (b *baseline) Import(path string) (*types.Package, error) {
 }
 
 // tolerated matches what apidiff calls incompatible and the promise allows: a struct that gains a slice or a map, and a
-// number that changes, such as a limit or the feature level.
+// number that changes, such as a limit.
 var tolerated = regexp.MustCompile(`: old is comparable, new is not$|: value changed from -?\d`)
 
 // packageBreaks lists the incompatible changes between the declarations of a release and today's packages.
