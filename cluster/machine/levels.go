@@ -48,6 +48,9 @@ var Known uint32 = account.NewestLevel
 // applies commands and raises the level. So code outside this package and package account knows no lower level.
 const Floor = 9
 
+// FloorRelease is the first release that knows Floor. A rolling upgrade starts from it.
+const FloorRelease = "1.11.0"
+
 // The feature levels from which rules hold. Pass them to State.AtLeast: older commands are decided by the rules of their time.
 const (
 	levelStrictCommands    = 1 // every account's command counts as Strict, and a cluster's can't be dated back

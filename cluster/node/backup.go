@@ -88,16 +88,16 @@ func (n *Node) BackupFor(ctx context.Context, c Caller, from int64, to io.Writer
 	return translateEngineError(err)
 }
 
-// addBackupKeysAndSeed completes the versions of the wrapping key that a backup needs, and makes its seed. Below feature level 4 it
-// gets none: nodes of the earlier release have to verify it.
+// addBackupKeysAndSeed completes the versions of the wrapping key that a backup needs, and makes its seed.
 func (n *Node) addBackupKeysAndSeed(ctx context.Context, a *backup.About) error {
 	w, err := View(n, machine.State.Wrapping)
+	if err != nil {
+		return err
+	}
 	if !slices.Contains(a.Keys, w.Active) {
 		a.Keys = append(a.Keys, w.Active)
 	}
-	if err != nil || !n.AtLevel(levelBackupHasSeed) {
-		return err
-	}
+
 	n.Pool.SealUnder(w.Active) // it may have become active a moment ago
 	seed, _, err := n.Pool.GenerateSeed(ctx, hsm.BackupBinding(), hsm.SHA256, nil)
 	if err != nil {

@@ -18,7 +18,7 @@ type BackupPlace struct {
 // place isn't known, as after a restart with a folder that hangs, the last report stays.
 func (n *Node) reportBackupPlace(ctx context.Context) error {
 	place := n.BackupPlace.Load()
-	if place == nil || !n.AtLevel(machine.LevelReports) {
+	if place == nil {
 		return nil
 	}
 

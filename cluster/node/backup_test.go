@@ -6,28 +6,23 @@ import (
 	"testing"
 
 	"strongroom.internal/cluster/backup"
-	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
 )
 
-// Nodes of release 1.9 would refuse the hashes that make a backup self-contained.
-func TestBackupsAreSelfContainedFromTheirLevelOn(t *testing.T) {
+func TestIncrementalBackupIsSelfContained(t *testing.T) {
 	t.Parallel()
-	n, raiseLevel := nodetest.NewHeldAtLevel(t, machine.LevelDrills)
+	n := nodetest.New(t)
 	n.FillAccounts(t, "acme", 150)
 
-	for _, want := range []bool{false, true} {
-		if want {
-			raiseLevel()
-		}
-
-		var file bytes.Buffer
-		errMaking := n.Backup(t.Context(), 256, &file)
-		about, err := backup.Read(&file)
-		if err = errors.Join(errMaking, err); err != nil || about.IsSelfContained() != want {
-			t.Errorf("want self-contained %t, got %+v, %v", want, about, err)
-		}
+	var file bytes.Buffer
+	errMaking := n.Backup(t.Context(), 256, &file)
+	about, err := backup.Read(&file)
+	if err := errors.Join(errMaking, err); err != nil {
+		t.Fatal(err)
+	}
+	if !about.IsSelfContained() {
+		t.Errorf("it needs earlier backups: %+v", about)
 	}
 }
 

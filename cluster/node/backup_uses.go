@@ -75,17 +75,11 @@ func (n *Node) logBackupUse(ctx context.Context, note backupNote) {
 	}
 }
 
-// commitBackupUse writes the note's entry. Below machine.LevelBackupEntries, it succeeds without one.
+// commitBackupUse writes the note's entry.
 func (n *Node) commitBackupUse(ctx context.Context, note backupNote) error {
 	ctx, cancel := context.WithTimeout(ctx, backupEntryTimeout)
 	defer cancel()
 
-	switch err := n.NeedLevel(ctx, machine.LevelBackupEntries); {
-	case errors.Is(err, ErrLevel):
-		return nil
-	case err != nil:
-		return err
-	}
 	_, err := n.CommitCluster(ctx, machine.Command{Actor: note.Actor, UseBackup: &note.Use})
 	return err
 }

@@ -13,7 +13,6 @@ import (
 
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/backup"
-	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
 )
@@ -56,12 +55,10 @@ func awaitBackupEntries(t *testing.T, n *nodetest.Node, patterns ...string) {
 	})
 }
 
-func TestBackupsAreLoggedFromTheirLevelOn(t *testing.T) {
+func TestBackupsAreLogged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n, raiseLevel := nodetest.NewHeldAtLevel(t, machine.LevelBackupEntries-1, func(c *node.Config) { c.NotesDir = dir })
-	makeBackup(t, n, "too early")
-	raiseLevel()
+	n := nodetest.New(t, func(c *node.Config) { c.NotesDir = dir })
 
 	requested := makeBackup(t, n, "olga")
 	n.LogScheduledBackupCheck(t.Context(), makeBackup(t, n, ""))

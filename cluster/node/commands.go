@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/machine"
@@ -128,24 +129,6 @@ func (n *Node) operationIfTargetMissing(ctx context.Context, cmd *account.Comman
 		return "", err
 	}
 	return View(n, decide)
-}
-
-// NeedLevel is ErrLevel while the cluster's feature level is lower. Ask before you propose a command of that level. It asks
-// the other nodes only if this one, which may be behind, would refuse.
-func (n *Node) NeedLevel(ctx context.Context, level uint32) error {
-	if n.AtLevel(level) {
-		return nil
-	}
-	if err := n.Sync(ctx); err != nil || n.AtLevel(level) {
-		return err
-	}
-	return ErrLevel
-}
-
-// AtLevel reports whether this node knows that the cluster has reached a feature level.
-func (n *Node) AtLevel(level uint32) bool {
-	reached, err := n.newestState().Level()
-	return err == nil && reached.Number >= level
 }
 
 // Foresee says how a command would be decided now. Its outcome is Stale if only the module's part is missing. It asks
@@ -276,11 +259,21 @@ func AttemptMACs(cmd *account.Command) uint32 {
 // ProposeCluster commits a command about the cluster, its tenants or its log. The caller sets the actor and the kind.
 // Results and errors are those of Propose.
 func (n *Node) ProposeCluster(ctx context.Context, cmd machine.Command) (machine.Result, uint64, error) {
-	if err := n.OnTime(); err != nil {
+	encoded, err := n.encodeClusterCommand(cmd)
+	if err != nil {
 		return machine.Result{}, 0, err
 	}
+	return proposeAndDecode[machine.Result](ctx, n, encoded)
+}
+
+// encodeClusterCommand adds this node's time, id and module to a command. It fails while the node's clock is off.
+func (n *Node) encodeClusterCommand(cmd machine.Command) ([]byte, error) {
+	if err := n.OnTime(); err != nil {
+		return nil, err
+	}
+
 	cmd.Time, cmd.Node, cmd.Module, cmd.Strict = n.Time(), n.NodeID, n.Pool.Info().Serial, true
-	return proposeAndDecode[machine.Result](ctx, n, cmd.Encode())
+	return cmd.Encode(), nil
 }
 
 // CommitCluster is ProposeCluster for commands whose refusal is an error. It returns the index of the log's entry.
@@ -292,11 +285,22 @@ func (n *Node) CommitCluster(ctx context.Context, cmd machine.Command) (int64, e
 	return result.Entry, Refusal(result.Outcome)
 }
 
+// proposeEncoded commits a command. All commands of a node go through here, but for the one that raises the feature
+// level. So none is decided by the rules of a level below the floor.
+func (n *Node) proposeEncoded(ctx context.Context, command []byte) (cluster.Result, error) {
+	if err := n.CheckFloor(); err != nil {
+		return cluster.Result{}, err
+	}
+
+	committed, err := n.Engine.Propose(ctx, command)
+	return committed, translateEngineError(err)
+}
+
 // proposeAndDecode commits a command and returns its result and its position.
 func proposeAndDecode[T any](ctx context.Context, n *Node, command []byte) (result T, position uint64, err error) {
-	committed, err := n.Engine.Propose(ctx, command)
+	committed, err := n.proposeEncoded(ctx, command)
 	if err != nil {
-		return result, 0, translateEngineError(err)
+		return result, 0, err
 	}
 	if err := machine.Decode(committed.Data, &result); err != nil {
 		return result, 0, fmt.Errorf("decoding the result of a replicated command: %w", err)

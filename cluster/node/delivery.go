@@ -91,7 +91,7 @@ func (n *Node) runNoticeDelivery(ctx context.Context) {
 	for {
 		rung, looked := n.Hooks.deliverySignal.waitChannel(), time.Now()
 		rest := followerRest
-		if n.cluster.Load() != nil && n.isLeader() {
+		if n.cluster.Load() != nil && n.isLeader() && n.CheckFloor() == nil {
 			const task = "reading the notices that wait"
 			end := n.WatchTask(task, stallLimit)
 			trouble.warnOnce(ctx, n.Log, task, n.startDeliveries(ctx, &workers, again))

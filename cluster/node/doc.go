@@ -30,8 +30,7 @@
 //	moving.go       new addresses, and renewing the node's certificate
 //	certificates.go templates of certificates, and signing them
 //	authority.go    renewing the authority's certificate
-//	level.go        raising the cluster's feature level
-//	levels.go       the feature level from which each rule holds
+//	level.go        raising the cluster's feature level, and waiting for the floor
 //	compat.go       what only the data of an earlier release needs
 //
 // Keys:

@@ -110,7 +110,8 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 			Order:  c.Order,
 		},
 	}
-	addFoundingLabels(command.Found, c.SafeLabel)
+	command.Found.Member.Labels = LabelModule(command.Found.Member.Module, nil)
+	command.Found.SafeLabel = c.SafeLabel
 	if c.Order != nil { // the module's firmware may have changed since operators signed
 		create := c.Order.Act.CreateCluster
 		command.Found.Member, command.Found.SafeLabel = create.Nodes[0].FirstMember(), create.SafeLabel()

@@ -117,6 +117,7 @@ func (cutOff) Sync(context.Context) error { return cluster.ErrNoEffect }
 func TestANodeThatIsCutOffComparesNoCodes(t *testing.T) {
 	n := &Node{Config: Config{Engine: cutOff{}, Members: cutOff{}}}
 	n.cluster.Store(&machine.Cluster{})
+	n.level.hasReachedFloor.Store(true)
 	_, _, err := n.Attempt(t.Context(), Caller{Tenant: "t"}, "", "alice", func(*account.State, *account.Command) error {
 		t.Error("a code is compared")
 		return nil

@@ -169,9 +169,6 @@ func (n *Node) commitKeySetReport(ctx context.Context, actor string, r *SafeRepo
 	default:
 		return nil
 	}
-	if err := n.NeedLevel(ctx, machine.LevelKeySets); err != nil {
-		return err
-	}
 	_, err := n.CommitCluster(ctx, cmd)
 	failpoint.Hit(point)
 	switch {

@@ -32,13 +32,6 @@ func (n *Node) checkOwnModule(m machine.Member) error {
 	return err
 }
 
-// addFoundingLabels labels the first node and the safe, unless this program stands for a release that knows no labels.
-func addFoundingLabels(f *machine.Found, safe *machine.SafeLabel) {
-	if f.Level.Number >= machine.LevelModuleLabels {
-		f.Member.Labels, f.SafeLabel = LabelModule(f.Member.Module, nil), safe
-	}
-}
-
 // commitSafeLabel records a label if it is news, and if it is that of the present safe. Another safe may hold a ceremony too.
 func (n *Node) commitSafeLabel(ctx context.Context, actor string, q *machine.LabelSafe) error {
 	if q == nil {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -15,7 +14,7 @@ const logoutAgeingInterval = time.Minute
 
 // ProposeLogoutStep commits a step in the delivery of back-channel logouts. It fills in the time and the node.
 func (n *Node) ProposeLogoutStep(ctx context.Context, cmd machine.LogoutCommand) (machine.Result, error) {
-	if err := cmp.Or(n.checkNoFork(), n.OnTime(), n.NeedLevel(ctx, account.LevelLogouts)); err != nil {
+	if err := cmp.Or(n.checkNoFork(), n.OnTime()); err != nil {
 		return machine.Result{}, err
 	}
 

@@ -29,7 +29,11 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stop(nil)
 
 	var tasks sync.WaitGroup
+	for _, task := range n.listStartTasks() {
+		tasks.Go(func() { n.RunTask(working, task) })
+	}
 	for _, task := range n.listTasks() {
+		task.Run = n.skipBelowFloor(task.Run)
 		tasks.Go(func() { n.RunTask(working, task) })
 	}
 	tasks.Go(func() { n.evictChangedSeeds(working) })
@@ -44,10 +48,19 @@ func (n *Node) Run(ctx context.Context) error {
 	return context.Cause(working)
 }
 
-func (n *Node) listTasks() []Task {
+// listStartTasks returns the tasks that run at every feature level.
+func (n *Node) listStartTasks() []Task {
 	return []Task{
 		{Name: "installing the cluster's keys", Run: n.installClusterKeys},
 		{Name: "checking the log's files", Run: n.recordLogHealth},
+		{Name: "comparing the nodes' logs", Run: n.detectLogFork},
+		{Name: "updating the feature level", Run: n.maintainLevel},
+	}
+}
+
+// listTasks returns the tasks that wait for the floor: see CheckFloor.
+func (n *Node) listTasks() []Task {
+	return []Task{
 		{Name: "logging the node's start", Run: n.logKeysInstalled},
 		{Name: "updating Raft's members", Run: n.reconcileRaftMembers, IsLong: true},
 		{Name: "pruning the log's files", Run: n.pruneLogFiles, IsLong: true},
@@ -64,8 +77,6 @@ func (n *Node) listTasks() []Task {
 		{Name: "recording the clients' roots", Run: n.commitRootReports},
 		{Name: "recording the use of operators' keys", Run: n.commitWaitingSessions},
 		{Name: "reporting its backup place", Run: n.reportBackupPlace},
-		{Name: "comparing the nodes' logs", Run: n.detectLogFork},
-		{Name: "updating the feature level", Run: n.persistAndRaiseLevel},
 		{Name: "announcing its addresses", Run: n.announceAddresses},
 		{Name: "counting accounts", Run: n.countAccounts, IsLong: true},
 		{Name: "erasing offboarded accounts", Run: n.eraseLeavers, IsLong: true},
@@ -158,10 +169,6 @@ func (n *Node) reconcileRaftMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	moves, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelNodesCanMove) })
-	if err != nil {
-		return err
-	}
 	var problems []error // one member's must not keep the others waiting
 	for _, m := range members {
 		is, known := inRaft[m.ID]
@@ -172,7 +179,7 @@ func (n *Node) reconcileRaftMembers(ctx context.Context) error {
 				continue
 			}
 			n.Log.Info("removed a node", "node", m.ID)
-		case !m.Retired && (!is.Voter || moves && is.Address != m.ClusterAddr): // earlier releases refuse another address
+		case !m.Retired && (!is.Voter || is.Address != m.ClusterAddr):
 			problems = append(problems, n.addRaftMember(ctx, m))
 		}
 	}

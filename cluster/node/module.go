@@ -95,7 +95,7 @@ func (n *Node) Match(
 		q.Records = q.Records[:len(q.Records)-1]
 		m, err = n.Pool.Match(ctx, &q)
 	}
-	if errors.Is(err, hsm.ErrGuesses) && n.AtLevel(levelThrottlingIsAnAnswer) { // that is an answer: see Command.Throttled
+	if errors.Is(err, hsm.ErrGuesses) { // that is an answer: see Command.Throttled
 		cmd.Throttled, err = account.Time(m.RetryAt), nil
 		if q.Typed != nil {
 			if m.Typed, err = n.Fingerprint(ctx, q.TypedKey, q.Typed); err != nil {

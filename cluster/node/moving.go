@@ -43,10 +43,6 @@ func (n *Node) announceAddresses(ctx context.Context) error {
 	}
 	m := all[i]
 	if m.ClusterAddr != a.Cluster || m.APIAddr != a.API || !slices.Equal(m.Names, a.Names) {
-		known, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelNodesCanMove) })
-		if err != nil || !known {
-			return err // a node of an earlier release would stop at this command
-		}
 		return n.proposeAddressChange(ctx, info.ID, machine.Move{
 			ID: n.NodeID, ClusterAddr: a.Cluster, APIAddr: a.API, Names: a.Names, Number: m.Moves + 1,
 		})

@@ -123,12 +123,12 @@ type Node struct {
 	days             dayKeyState
 	upkeep           upkeepState
 	contact          leaderContact
+	level            levelState
 
-	lacksActiveKey atomic.Bool   // the module has only older versions of the wrapping key than the active one
-	versionsKept   []byte        // the machine.Wrapping that maintainWrappingKeys has done its part for; of its goroutine alone
-	levelKept      machine.Level // in Memory; of persistAndRaiseLevel's goroutine alone
-	sealsLeft      atomic.Int64  // seeds under old versions, when they were counted last
-	nextSealCount  time.Time     // of countOldSeals's goroutine alone
+	lacksActiveKey atomic.Bool  // the module has only older versions of the wrapping key than the active one
+	versionsKept   []byte       // the machine.Wrapping that maintainWrappingKeys has done its part for; of its goroutine alone
+	sealsLeft      atomic.Int64 // seeds under old versions, when they were counted last
+	nextSealCount  time.Time    // of countOldSeals's goroutine alone
 
 	installed   installedKeys
 	rootReports rootReportQueue
@@ -210,10 +210,13 @@ func (n *Node) Cluster() (*machine.Cluster, error) {
 var errNoKeys = fmt.Errorf("the cluster's keys are not installed yet: %w", ErrUnavailable)
 
 // Usable says whether this node may use the cluster's keys now. The error is ErrUnavailable: the module has no keys
-// yet, the log can't be kept or has two histories, or the clock is off.
+// yet, the feature level is too low, the log can't be kept or has two histories, or the clock is off.
 func (n *Node) Usable() error {
 	if n.cluster.Load() == nil {
 		return errNoKeys
+	}
+	if err := n.CheckFloor(); err != nil {
+		return err
 	}
 	if trouble := n.logFilesError.Load(); trouble != nil {
 		return fmt.Errorf("this node has a problem with the files of the key-usage log: %w: %w", *trouble, ErrUnavailable)

@@ -72,7 +72,7 @@ func (n *Node) indexNotices(ctx context.Context) error {
 	})
 	for _, tenant := range tenants {
 		cmd := machine.NoticeCommand{Time: n.Time(), Node: n.NodeID, Index: &machine.IndexNotices{Tenant: tenant}}
-		if _, err := n.Engine.Propose(ctx, cmd.Encode()); err != nil {
+		if _, err := n.proposeEncoded(ctx, cmd.Encode()); err != nil {
 			return err
 		}
 	}

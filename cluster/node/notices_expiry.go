@@ -53,7 +53,7 @@ func (n *Node) removeNotices(ctx context.Context, webhook webhookKey, numbers []
 		Time: n.Time(), Node: n.NodeID,
 		Delivered: &machine.Delivered{Tenant: webhook.tenant, Destination: webhook.to, Numbers: numbers},
 	}
-	committed, err := n.Engine.Propose(ctx, cmd.Encode())
+	committed, err := n.proposeEncoded(ctx, cmd.Encode())
 	if err != nil {
 		return err
 	}

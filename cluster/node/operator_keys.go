@@ -81,9 +81,6 @@ func (n *Node) RecordKeyUse(ctx context.Context, c Caller, leaf *x509.Certificat
 }
 
 func (n *Node) isSessionNews(session *machine.OperatorSession) (bool, error) {
-	if !n.AtLevel(machine.LevelReports) {
-		return false, nil
-	}
 	return View(n, func(s machine.State) (bool, error) { return s.IsSessionNews(session, n.Time()) })
 }
 
@@ -118,9 +115,9 @@ func (n *Node) commitReport(ctx context.Context, report machine.ReportCommand) e
 	}
 
 	report.Time, report.Node = n.Time(), n.NodeID
-	committed, err := n.Engine.Propose(ctx, report.Encode())
-	if err == nil {
-		err = n.Engine.WaitApplied(ctx, committed.Position)
+	committed, err := n.proposeEncoded(ctx, report.Encode())
+	if err != nil {
+		return err
 	}
-	return translateEngineError(err)
+	return translateEngineError(n.Engine.WaitApplied(ctx, committed.Position))
 }

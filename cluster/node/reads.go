@@ -61,7 +61,7 @@ func (t *readTotal) describe(kind string) string {
 
 // NoteLogRead notes a read for the log. It doesn't wait. Readers without an identity, as on the public listener, aren't logged.
 func (n *Node) NoteLogRead(r LogRead) {
-	if r.Actor != "" && n.AtLevel(machine.LevelAuditDetails) {
+	if r.Actor != "" {
 		n.reads.count(readGroup{r.Actor, r.Kind, r.Pseudonym}, readTotal{requests: 1, first: r.First, end: r.End, since: n.Now()})
 	}
 }

@@ -63,10 +63,10 @@ func (o *oldSeal) placedSeed() machine.PlacedSeed {
 	return machine.PlacedSeed{Binding: o.binding, Record: o.raw}
 }
 
-// findResealedBlob finds the blob that the safe has made of it. placed says that the safe has to make whole records of seeds.
-func (o *oldSeal) findResealedBlob(made map[[sha256.Size]byte][]byte, placed bool) (blob []byte, found bool, err error) {
+// findResealedBlob finds the blob that the safe has made of it. For a seed, the safe has to make the whole record.
+func (o *oldSeal) findResealedBlob(made map[[sha256.Size]byte][]byte) (blob []byte, found bool, err error) {
 	blob, found = made[sha256.Sum256(o.sealedBlob().Blob)]
-	if !placed || o.raw == nil {
+	if o.raw == nil {
 		return blob, found, nil
 	}
 	var next hsm.SealedSeed
@@ -123,17 +123,14 @@ func listOldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err erro
 
 // nextBlobsToReseal lists what the safe seals again next.
 func nextBlobsToReseal(s machine.State, w *machine.Wrapping, r *SafeReport) (blobs []SealedBlob, err error) {
-	placed, err := s.AtLeast(levelSafeSealsWholeRecords)
-	if placed {
-		placed, err = r.isSignedBySafe(s, w.Active)
-	}
+	isFromSafe, err := r.isSignedBySafe(s, w.Active)
 	if err != nil {
 		return nil, err
 	}
 	old, err := listOldSeals(s, w)
 	for _, o := range old {
 		b := o.sealedBlob()
-		if placed && o.raw != nil {
+		if isFromSafe && o.raw != nil {
 			b.Placed = machine.Encode(o.placedSeed())
 		}
 		blobs = append(blobs, b)
@@ -164,12 +161,8 @@ func (n *Node) applySafeReport(ctx context.Context, actor string, r *SafeReport)
 	if err := n.checkReportSignature(r, w.Active); err != nil {
 		return err
 	}
-	placed, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelSafeSealsWholeRecords) })
-	if err != nil {
-		return err
-	}
 	for _, o := range old {
-		blob, ok, err := o.findResealedBlob(blobs, placed)
+		blob, ok, err := o.findResealedBlob(blobs)
 		if err != nil {
 			return err
 		}

@@ -57,11 +57,14 @@ var ErrRolledBack = errors.New("this node's state is not the one that the node h
 // asks for more when there is news. It tries again what fails; only a state that was rolled back is an error.
 func (n *Node) runLogSigning(ctx context.Context) error {
 	tick := time.Tick(checkpointEvery)
+	signCheckpoint := n.skipBelowFloor(n.signPendingCheckpoint)
+	proposeCheckpoint := n.skipBelowFloor(n.proposeCheckpointAsLeader)
+
 	var trouble errorLogger
 	for {
 		const task = "signing the audit log"
 		end := n.WatchTask(task, stallLimit)
-		err := n.signPendingCheckpoint(ctx)
+		err := signCheckpoint(ctx)
 		if errors.Is(err, ErrRolledBack) {
 			end()
 			return err
@@ -69,7 +72,7 @@ func (n *Node) runLogSigning(ctx context.Context) error {
 		n.upkeep.recordResult(task, err, time.Now())
 
 		// A leader that can't sign, because it is still fetching its log or its module is away, asks the others all the same.
-		trouble.warnOnce(ctx, n.Log, "signing the log", errors.Join(err, n.proposeCheckpointAsLeader(ctx), n.signMarkedState(ctx)))
+		trouble.warnOnce(ctx, n.Log, "signing the log", errors.Join(err, proposeCheckpoint(ctx), n.signMarkedState(ctx)))
 		end()
 
 		select {
@@ -110,14 +113,8 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 		return ModuleError("signing a checkpoint", err)
 	}
 	sign := &machine.Sign{Tree: i.Tree, Size: i.Size, Root: i.Root, Effects: i.Effects, Log: lines.Log, Cosigner: lines.Cosigner}
-	known, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelEffectsAreSigned) })
-	if err != nil {
-		return err
-	}
-	if known { // a node of an earlier release would stop at this signature
-		if sign.EffectsSignature, err = n.signWithLogKey(key, sign.EffectsText(info.TrustDomain)); err != nil {
-			return ModuleError("signing a checkpoint", err)
-		}
+	if sign.EffectsSignature, err = n.signWithLogKey(key, sign.EffectsText(info.TrustDomain)); err != nil {
+		return ModuleError("signing a checkpoint", err)
 	}
 	n.checkpointSigningTook = time.Since(began)
 	failpoint.Hit("log-signed")
@@ -256,8 +253,8 @@ func (n *Node) proposeCheckpointAsLeader(ctx context.Context) error {
 
 func (n *Node) proposeLogCommand(ctx context.Context, cmd machine.LogCommand) error {
 	cmd.Time, cmd.Node = n.Time(), n.NodeID
-	_, err := n.Engine.Propose(ctx, cmd.Encode())
-	return translateEngineError(err)
+	_, err := n.proposeEncoded(ctx, cmd.Encode())
+	return err
 }
 
 // latestCheckpoint returns the newest checkpoint of a tree that this node knows of; its size is 0 while there is none.

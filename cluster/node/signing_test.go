@@ -92,6 +92,7 @@ func TestWaitingForACheckpointAsksForOneNowAndThen(t *testing.T) {
 		state := intended{Tree: "2026", Size: 5, Time: account.Time(time.Now().UnixMilli())}
 		engine := &lagging{behind: state}
 		s := &Node{Config: Config{Engine: engine, Now: time.Now}}
+		s.level.hasReachedFloor.Store(true)
 		for _, tc := range []struct {
 			wait time.Duration
 			most int
@@ -137,6 +138,7 @@ func TestALeaderThatCantSignAsksTheOthers(t *testing.T) {
 			NodeID: "n1", Engine: engine, Members: leading{}, Memory: &forgetful{}, Now: time.Now, Log: hclog.NewNullLogger(),
 		}}
 		s.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
+		s.level.hasReachedFloor.Store(true)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		if err := s.runLogSigning(ctx); err != nil {
@@ -163,6 +165,7 @@ func TestALeaderWithASlowModuleAsksForCheckpointsLessOften(t *testing.T) {
 		engine := &lagging{behind: last}
 		leader := &Node{Config: Config{NodeID: "n1", Engine: engine, Members: leading{}, Now: func() time.Time { return now }}}
 		leader.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
+		leader.level.hasReachedFloor.Store(true)
 		leader.checkpointSigningTook = tc.signingTook
 		if err := leader.proposeCheckpointAsLeader(t.Context()); err != nil || engine.proposed != tc.wantProposed {
 			t.Errorf("%+v: %d proposed, %v", tc, engine.proposed, err)

@@ -82,9 +82,6 @@ func (n *Node) findDueTimestamp() (*machine.Timestamp, error) {
 	defer contact.mu.Unlock()
 	contact.markHeard(now, cluster.SinceBoot())
 
-	if isKnown, err := n.newestState().AtLeast(machine.LevelTimestamps); err != nil || !isKnown {
-		return nil, err
-	}
 	if raft.Leader != n.NodeID {
 		if contact.isRecorded {
 			return nil, nil

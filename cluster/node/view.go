@@ -178,6 +178,7 @@ func (n *Node) Ready(ctx context.Context) []Check {
 		{"address", n.checkAddress(quorumError == nil)}, // before the quorum, because it can be the cause
 		{"quorum", quorumError},
 		{"log", cmp.Or(n.checkNoFork(), n.CheckSameHistory(), n.Engine.Log().Health())},
+		{"level", n.CheckFloor()},
 	}
 	if state := n.Pool.State(); state.Status != hsm.Ready {
 		checks[0].Err = fmt.Errorf("%v since %s: %s", state.Status, state.Since.UTC().Format("15:04:05"), state.Reason)
@@ -233,6 +234,6 @@ type ClusterStatus struct {
 
 // Check is one line of readiness.
 type Check struct {
-	Name string // "module", "keys", "clock", "address", "quorum", "log"
+	Name string // "module", "keys", "clock", "address", "quorum", "log", "level"
 	Err  error  // nil: well
 }

@@ -71,11 +71,7 @@ func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 		return err
 	}
 	var me machine.KeyHolder
-	signs := false
 	held, err := View(n, func(s machine.State) (held machine.HoldKeys, err error) {
-		if signs, err = s.AtLeast(levelHeldKeysAreSigned); err != nil {
-			return held, err
-		}
 		if me, err = s.Holder(n.NodeID); err != nil {
 			return held, err
 		}
@@ -85,7 +81,7 @@ func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 		return err
 	}
 	hold.Signature = held.Signature
-	if signs && !machine.Signed(me.Key, hold.Text(info.ID), held.Signature) {
+	if !machine.Signed(me.Key, hold.Text(info.ID), held.Signature) {
 		if hold.Signature, err = SignText(ctx, n.Pool, hold.Text(info.ID)); err != nil {
 			return err
 		}
@@ -97,7 +93,7 @@ func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 		}
 		failpoint.Hit("key-held")
 	}
-	if hold.Opened == w.Active && signs {
+	if hold.Opened == w.Active {
 		n.versionsKept = machine.Encode(w)
 	}
 	return spoilt

@@ -43,20 +43,58 @@ func TestTwoBuildsHaveTheSameBytes(t *testing.T) {
 const traces = `cat /etc/passwd /etc/group; cat /proc/[0-9]*/comm 2>/dev/null | grep strongroom || true
 	find / /run -xdev \( -path /var/lib/dpkg -o -path '/var/*/apt' -o -path /var/log/journal -o -path /run/systemd -o -path /var/cache \) -prune -o -print | sort`
 
+// buildEarlierPackage builds the package of a commit, and returns its path on the machines.
+func buildEarlierPackage(t *testing.T, commit string) string {
+	t.Helper()
+	name := "/" + commit + ".deb"
+	once(t, packages(t)+name, `tests/checkout `+commit+` $work/earlier; ln -s "$PWD/bin" $work/earlier/bin
+		$work/earlier/appliance/package/build $work/earlier/built; cp $work/earlier/built/*.deb $path`)
+	return "/mnt" + name
+}
+
 func TestPackageOfTheLastReleaseUpgrades(t *testing.T) {
 	_, commit := rig.LastRelease(t)
-	once(t, packages(t)+"/last-release.deb", `tests/checkout `+commit+` $work/earlier; ln -s "$PWD/bin" $work/earlier/bin
-		$work/earlier/appliance/package/build $work/earlier/built; cp $work/earlier/built/*.deb $path`)
+	earlier := buildEarlierPackage(t, commit)
 	steps := codeblock.Commands(t, "block:lab")
 	setUp, verify := steps[0], steps[1]
 
 	onEachRelease(t, func(t *testing.T, r release) {
 		m := r.boot(t, "lab")
-		m.run("apt-get install -y --no-install-recommends /mnt/last-release.deb")
+		m.run("apt-get install -y --no-install-recommends " + earlier)
 		m.run(setUp)
 		m.run(verify)
 
 		m.install("")
+		m.await(upgraded)
+		m.run(strings.Replace(verify, "--totp", "--totp --now '30 seconds'", 1))
+	})
+}
+
+func TestPackageKeepsANodeBelowTheFloorRunning(t *testing.T) {
+	earlier := buildEarlierPackage(t, rig.CommitBelowFloor)
+	steps := codeblock.Commands(t, "block:lab")
+	setUp, verify := steps[0], steps[1]
+	const readPID = "systemctl show -P MainPID strongroom"
+
+	onEachRelease(t, func(t *testing.T, r release) {
+		m := r.boot(t, "lab")
+		m.run("apt-get install -y --no-install-recommends " + earlier)
+		m.run(setUp)
+		oldProcess := m.run(readPID)
+
+		said := m.run("apt-get install -y --no-install-recommends /mnt/strongroom.deb 2>&1")
+		for _, want := range []string{"on all nodes first", "restart them together", "goes on with the old program"} {
+			if !strings.Contains(said, want) {
+				t.Errorf("the package doesn't say %q:\n%s", want, said)
+			}
+		}
+		m.run("! systemctl reload strongroom")
+		m.run(verify)
+		if m.run(readPID) != oldProcess {
+			t.Error("the node has restarted")
+		}
+
+		m.run("systemctl restart strongroom-module strongroom")
 		m.await(upgraded)
 		m.run(strings.Replace(verify, "--totp", "--totp --now '30 seconds'", 1))
 	})

@@ -8,6 +8,9 @@ import (
 	"testing"
 )
 
+// CommitBelowFloor is that of 1.10.0, a release from which no rolling upgrade leads to today's.
+const CommitBelowFloor = "143a3d28"
+
 // LastRelease returns the version and the commit of the release that today's programs have to work with.
 // The file tests/last-release names it.
 func LastRelease(t testing.TB) (version, commit string) {
@@ -25,6 +28,12 @@ func LastRelease(t testing.TB) (version, commit string) {
 func BuildLastRelease(t testing.TB, program, path string) {
 	t.Helper()
 	_, commit := LastRelease(t)
+	BuildCommit(t, commit, program, path)
+}
+
+// BuildCommit is BuildLastRelease for any commit.
+func BuildCommit(t testing.TB, commit, program, path string) {
+	t.Helper()
 	Shell(t, findTestsFolder(t), fmt.Sprintf(`dir=%q; ./checkout %s "$dir"
 		go build -C "$dir" -trimpath -o %q ./appliance/cmd/%s`, t.TempDir(), commit, path, program))
 }

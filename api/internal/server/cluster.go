@@ -14,12 +14,13 @@ import (
 )
 
 var clusterOperations = []operation{
-	newOperation("GET /livez", anybody, "livez", "Ask whether the process is alive", "", (*API).livez).withoutQuota(),
+	newOperation("GET /livez", anybody, "livez", "Ask whether the process is alive", "",
+		(*API).livez).withoutQuota().withoutFloor(),
 	newOperation("GET /readyz", anybody, "readyz", "Check whether the node can verify codes", `
 If not, the response is the problem unavailable. Clients that the cluster knows see what is missing.`,
-		(*API).readyz).withoutQuota(),
+		(*API).readyz).withoutQuota().withoutFloor(),
 	newOperation("GET /v1/cluster", operator|auditor|member, "get-cluster", "Read the state of the cluster", `
-As the node that answers sees it.`, (*API).getCluster),
+As the node that answers sees it.`, (*API).getCluster).withoutFloor(),
 	newOperation("GET /v1/nodes", verifier|enroller|helpdesk|operator|auditor|officer, "get-node-addresses",
 		"List the nodes' addresses", `
 As the node that answers knows them. Use it to notice that a configured list of nodes is out of date.`, (*API).getNodeAddresses),

@@ -135,9 +135,15 @@ func (a *API) operationHandler(
 	})
 }
 
-// guardAndServe checks the role, the inputs that all operations share and the quotas, sets a deadline, and runs the operation.
+// guardAndServe checks the feature level, the role, the inputs that all operations share and the quotas. Then it sets a
+// deadline, and runs the operation.
 func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request) error {
 	e, timeout := exchangeFromContext(r.Context()), cmp.Or(o.maxWait, requestTimeout)
+	if !o.ignoresFloor { // first, because a state that is behind may not know the client
+		if err := a.node.CheckFloor(); err != nil {
+			return err
+		}
+	}
 	if err := a.authorize(e, w, r); err != nil {
 		return err
 	}
@@ -276,6 +282,7 @@ func (a *API) countAndLogRequest(r *http.Request, e *exchange, took time.Duratio
 	case e.problem == internalKind.name:
 		level = a.log.Error
 	case errors.Is(e.err, node.ErrOverloaded): // the node sums these up once a minute
+	case errors.As(e.err, new(node.FloorError)): // the node has logged that it waits
 	case errors.Is(e.err, errOverloaded) && !a.isWarningDue("overload"):
 	case e.status >= 500:
 		level = a.log.Warn

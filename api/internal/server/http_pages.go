@@ -34,7 +34,7 @@ var pageOperations = []operation{
 	newRawOperation("GET /metrics", operator|auditor, "", "", "", "", func(a *API, w http.ResponseWriter, c *call, _ *none) error {
 		a.Metrics().ServeHTTP(w, c.r)
 		return nil
-	}),
+	}).withoutFloor(),
 }
 
 // staticPageOperation returns an operation that serves fixed content to anybody.

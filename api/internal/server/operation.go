@@ -25,6 +25,7 @@ type operation struct {
 	creates         bool          // a success is 201
 	maxWait         time.Duration // how long it may wait for something to happen; forever: a stream
 	exemptFromQuota bool          // it is answered however many requests are under way
+	ignoresFloor    bool          // it is answered at every feature level: see node.Node.CheckFloor
 	hasSingleAnswer bool          // it has one answer, so the Go client has a method for it
 	media           string        // type of an answer that is text
 	serve           func(*API, http.ResponseWriter, *http.Request) error
@@ -92,6 +93,8 @@ func (o operation) withStatusCreated() operation { o.creates = true; return o }
 func (o operation) withMaxWait(patience time.Duration) operation { o.maxWait = patience; return o }
 
 func (o operation) withoutQuota() operation { o.exemptFromQuota = true; return o }
+
+func (o operation) withoutFloor() operation { o.ignoresFloor = true; return o }
 
 func (o operation) method() string { method, _, _ := strings.Cut(o.pattern, " "); return method }
 

@@ -96,10 +96,7 @@ If backups go to a bucket, it lists that bucket with this shell's HTTPS_PROXY an
 there. A failure is only a warning, because a node starts without its backups.`,
 		Example: "  strongroom config check --config n1.toml",
 	}, func(ctx context.Context, cfg *config.Config) (any, error) {
-		_, err := datadir.ServingIdentity(cfg)
-		if errors.Is(err, datadir.ErrNoIdentity) {
-			err = nil
-		}
+		err := checkDataDir(cfg)
 		storeErr := backups.CheckStore(ctx, cfg)
 		var backupWarning string // a node starts and serves without its backups
 		isStalled := errors.Is(storeErr, backups.ErrFolderStalled)
@@ -143,6 +140,18 @@ there. A failure is only a warning, because a node starts without its backups.`,
 	c.Flags().BoolVar(&withoutModule, "without-module", false,
 		"Skip the TPM or HSM and the bucket, try no PIN, and print only problems")
 	return c
+}
+
+// checkDataDir finds what would keep this program from serving the node's data. A node without a cluster passes.
+func checkDataDir(cfg *config.Config) error {
+	id, err := datadir.ServingIdentity(cfg)
+	if errors.Is(err, datadir.ErrNoIdentity) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return datadir.CheckRollingUpgrade(cfg.Node.DataDir, id)
 }
 
 // checkListeners finds addresses that aren't those of this machine. It leaves the ports alone, because the node may be running.

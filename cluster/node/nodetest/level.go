@@ -17,6 +17,12 @@ func NewAtEarlierLevel(t testing.TB, options ...func(*node.Config)) (n *Node, ra
 	return NewHeldAtLevel(t, machine.Known-1, options...)
 }
 
+// NewBelowFloor is New for a cluster whose feature level is too low for the node to serve, until raiseLevel is called.
+func NewBelowFloor(t testing.TB, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
+	t.Helper()
+	return NewHeldAtLevel(t, machine.Floor-1, options...)
+}
+
 // NewHeldAtLevel is New for a cluster that stays at a feature level, until raiseLevel is called. Then it rises to the newest one.
 func NewHeldAtLevel(t testing.TB, level uint32, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()

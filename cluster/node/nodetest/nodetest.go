@@ -150,7 +150,8 @@ func startAtLevel(ctx context.Context, dir string, level uint32, options []func(
 	if err == nil {
 		err = Await(func() error {
 			for _, check := range n.Ready(ctx) {
-				if check.Err != nil {
+				isHeldBelowFloor := level < machine.Floor && errors.As(check.Err, new(node.FloorError))
+				if check.Err != nil && !isHeldBelowFloor {
 					return check.Err
 				}
 			}

@@ -96,6 +96,9 @@ func formatPublicReason(c node.Check) string {
 	if c.Name == restoreCheck && c.Err != nil {
 		return c.Err.Error()
 	}
+	if floorError, isBelowFloor := errors.AsType[node.FloorError](c.Err); isBelowFloor {
+		return floorError.Error()
+	}
 	if c.Name != "module" && c.Name != "address" || c.Err == nil {
 		return ""
 	}

@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
 
@@ -48,8 +50,8 @@ func (f *leaderFitness) findReasonToHandOver(now time.Time, module hsm.State, lo
 
 func (f *leaderFitness) recordHandover(now time.Time) { f.handovers = append(f.handovers, now) }
 
-// transferLeadershipWhenUnfit hands leadership to a ready node while this node's module is gone or its log's files
-// can't be written, until ctx ends. It also keeps n.ready up to date.
+// transferLeadershipWhenUnfit hands leadership to a ready node while this node's module is gone, its log's files
+// can't be written, or it waits for the floor, until ctx ends. It also keeps n.ready up to date.
 func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
 	var fitness leaderFitness
 	lastWarning := ""
@@ -63,6 +65,10 @@ func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
 		module, logError := n.pool.State(), n.Engine.Log().Health()
 		n.ready.Store(module.Status == hsm.Ready && logError == nil && n.node.Usable() == nil)
 		why := fitness.findReasonToHandOver(time.Now(), module, logError)
+		if errors.As(n.node.CheckFloor(), new(node.FloorError)) {
+			// Only a leader delivers notices, and this one doesn't. A ready node runs an older release, so it keeps the lead.
+			why = "the feature level is too low for this release"
+		}
 		if why == "" || !n.isLeader() {
 			lastWarning = ""
 			continue

@@ -257,6 +257,9 @@ func (n *Node) statusLine() string {
 	if reason, _, _ := strings.Cut(state.Reason, "\n"); reason != "" {
 		line += "; " + reason
 	}
+	if floorError, isBelowFloor := errors.AsType[node.FloorError](n.node.CheckFloor()); isBelowFloor {
+		line += "; " + floorError.Error()
+	}
 	return line
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/platform"
+	"strongroom.internal/cluster/machine"
 )
 
 // Files on a node's own disk. Nothing in them is secret: the key is in the module, and the keys in FoundingFile are sealed.
@@ -61,12 +62,35 @@ func Lock(dir string) (unlock func(), err error) {
 	if err := platform.TryLock(f); err != nil {
 		_ = f.Close()
 		if errors.Is(err, platform.ErrLocked) {
-			return nil, fmt.Errorf("%s is in use: another strongroom serves this node or sets it up. If this is the right machine, "+
-				"stop that one first: `systemctl stop strongroom`", dir)
+			return nil, fmt.Errorf("%s %w", dir, errInUse)
 		}
 		return nil, fmt.Errorf("locking node.data_dir: %w", err)
 	}
 	return func() { _ = f.Close() }, nil
+}
+
+var errInUse = errors.New("is in use: another strongroom serves this node or sets it up. " +
+	"If this is the right machine, stop that one first: `systemctl stop strongroom`")
+
+// CheckRollingUpgrade fails for a running node whose cluster is below the floor. If it restarted alone with this
+// program, it would stop serving. The package and `systemctl reload` ask before they restart a node.
+func CheckRollingUpgrade(dir string, id *Identity) error {
+	isNewNode := id.Level.Number == 0 // it notes the level once it has the cluster's state
+	if isNewNode || id.Level.Number >= machine.Floor {
+		return nil
+	}
+
+	unlock, err := Lock(dir)
+	if err == nil {
+		unlock()
+	}
+	if !errors.Is(err, errInUse) {
+		return err
+	}
+	return fmt.Errorf("a rolling upgrade to this release starts from %[1]s, and this cluster is older. "+
+		"Install %[1]s on all nodes first. Or install this release on all nodes, and restart them together: "+
+		"`systemctl restart strongroom-module strongroom`. "+`See "From an older release" in upgrade.md`,
+		machine.FloorRelease)
 }
 
 // CheckUnused refuses a data directory that belongs to a node.

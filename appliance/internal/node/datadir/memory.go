@@ -69,9 +69,13 @@ func (m *Memory) KeepLevel(l machine.Level) error {
 	m.mu.Lock() // Write also writes authority.pem
 	defer m.mu.Unlock()
 	id, err := ReadIdentity(m.Dir)
-	if err != nil || id.Level == l {
+	if err != nil {
 		return err
 	}
+	if l.Number <= id.Level.Number { // after a crash, the state is behind the note until the node has replayed its log
+		return nil
+	}
+
 	id.Level = l
 	return id.Write(m.Dir)
 }
