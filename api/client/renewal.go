@@ -80,12 +80,16 @@ func (f Folder) moveToNextKey(ctx context.Context, c *Client) (renewed *wire.Cli
 	if err != nil {
 		return nil, false, err
 	}
-	kept := wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof}
-	renewal.Earlier, err = f.saveRenewal(kept)
+	earlier, err := f.saveRenewal(wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof})
 	if err != nil {
 		return nil, false, err
 	}
 	renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
+	// Only a restored cluster needs the earlier renewals. Otherwise, a damaged one would fail each routine renewal.
+	if isKeyRefused(err) && len(earlier) > 0 {
+		renewal.Earlier = earlier
+		renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
+	}
 	if isKeyRefused(err) && none == nil { // the cluster may have taken the next key in an interrupted run
 		if taken, refusal := f.describeKey(ctx, c, next); refusal == nil {
 			renewed, wasTaken, err = taken, true, nil
