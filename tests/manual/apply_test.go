@@ -53,9 +53,36 @@ func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 	})
 }
 
+// checkAdviceOnTrials breaks the settings of the directory and the mail server in the usual ways.
+func (c *company) checkAdviceOnTrials(t *testing.T) {
+	const ldapAuthority, smtpAuthority = `ca_file = "acme-ca.pem"`, "ca_file = 'acme-ca.pem'"
+	implicitTLS := strings.Replace(c.mail.StartTLS, "smtp:", "smtps:", 1)
+	mistakes := map[string][]string{ // the advice, and what is replaced in the file
+		"the certificate of the directory is from an unknown":   {ldapAuthority, ""},
+		"the certificate of the mail server is from an unknown": {smtpAuthority, "", c.mail.StartTLS, c.mail.SMTPS},
+		"the mail server doesn't accept passwords":              {smtpAuthority, "", c.mail.StartTLS, c.mail.Clear},
+		"the mail server doesn't accept mail from this sender":  {`user = "portal"`, ""},
+		"the mail server doesn't start TLS":                     {c.mail.StartTLS, implicitTLS},
+
+		"ldap.base_dn":          {`base_dn = "ou=people`, `base_dn = "ou=nobody`},
+		"Check directory.group": {`group = "cn=Staff`, `group = "cn=Nobody`},
+	}
+
+	c.requireNoChange(t, func() {
+		for advice, edits := range mistakes {
+			undo := c.editFile(t, edits...)
+			c.run(t, apply, 1, advice)
+			undo()
+		}
+
+		wrongPassword := rig.Write(t, c.desk.Path("wrong"), "another password\n")
+		c.run(t, apply+" --secret smtp.secret="+wrongPassword, 1, "the mail server refuses the user or the password")
+	})
+}
+
 func (c *company) checkExport(t *testing.T) {
 	c.requireNoChange(t, func() {
-		export := strings.TrimSpace(codeblock.Text(t, "block:company-export")) + c.servers.setupFlags()
+		export := strings.TrimSpace(codeblock.Text(t, "block:company-export")) + c.servers.exportFlags()
 		c.run(t, export, 2, "company.toml exists")
 		c.run(t, export+" --file exported.toml", 0, nothingToChange)
 		c.run(t, "cat exported.toml", 0, "[officers.olga]", "[[portal.oidc.clients]]")

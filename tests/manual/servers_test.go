@@ -108,8 +108,8 @@ func (s servers) file(host, name string) string {
 	return filepath.Join(s.dir, host, "etc", "strongroom", name)
 }
 
-// setupFlags are for `connect setup`.
-func (s servers) setupFlags() string {
+// exportFlags are for `connect plan --from`.
+func (s servers) exportFlags() string {
 	if s.isReal {
 		return ""
 	}

@@ -43,6 +43,7 @@ func TestTutorialLeadsFromTheDirectoryToTheVPN(t *testing.T) {
 		{"applications", c.signInToApplications},
 		{"desk and SIEM", c.checkDeskAndSIEM},
 		{"repeated and wrong runs", c.checkRepeatedAndWrongRuns},
+		{"advice on trials", c.checkAdviceOnTrials},
 		{"closed doors", c.checkClosedDoors},
 		{"failed restart", c.checkFailedRestart},
 		{"interruptions", c.checkInterruptions},

@@ -20,7 +20,7 @@ Describe your deployment in company.toml, and run strongroom connect apply: it s
 To configure a connector by hand, start from its own example, such as strongroom connect siem example.
 
 Each connector but sms is a client of the cluster with its own key. It runs on any machine that reaches the nodes.`,
-		newConnectSetupCommand(o), newConnectInstallCommand(o.Terminal)) // both are hidden
+		newConnectInstallCommand(o.Terminal)) // it is hidden
 
 	addHelpSection(c, "Getting started",
 		newConnectExampleCommand(o.Terminal),

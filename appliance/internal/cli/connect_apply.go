@@ -71,7 +71,8 @@ func (x *companyCommand) addSharedFlags(c *cobra.Command) *cobra.Command {
 		"use the name that plan prints")
 	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that were edited on a server")
 	flags.BoolVar(&x.apply.AllowPause, "allow-pause", false, "Turn off what plan marks with PAUSE, until after the approval")
-	flags.BoolVar(&x.apply.SetWebhook, "set-webhook", false, setWebhookHelp)
+	flags.BoolVar(&x.apply.SetWebhook, "set-webhook", false,
+		"Point the tenant's front-end webhook to the portal, even if it points elsewhere")
 	_ = c.MarkFlagFilename("file", "toml")
 	return x.addConnectionFlags(c)
 }

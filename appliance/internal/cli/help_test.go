@@ -41,7 +41,6 @@ func TestHelpOfAWayByHandPointsToTheRecommendedOne(t *testing.T) {
 		{"init", "prefer 'cluster create'", "cluster create"},
 		{"join", "prefer 'setup --pair'", "setup --pair"},
 		{"restore", "prefer 'cluster restore'", "cluster restore"},
-		{"connect setup", "prefer 'connect apply'", "connect apply"},
 	} {
 		c, _, err := newRootCommand(&term.Terminal{}, "").Find(strings.Fields(way.command))
 		if err != nil {

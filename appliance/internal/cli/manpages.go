@@ -15,14 +15,6 @@ import (
 func WriteManPages(dir string) error {
 	root := newRootCommand(&term.Terminal{}, "")
 	prepareForManPages(root)
-
-	// The help hides `connect setup`, but people still run it, so it has a page.
-	setup, _, err := root.Find([]string{"connect", "setup"})
-	if err != nil {
-		return err
-	}
-	setup.Hidden = false
-
 	return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "Strongroom", Manual: "Strongroom"}, dir)
 }
 

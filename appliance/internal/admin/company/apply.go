@@ -42,7 +42,7 @@ type Apply struct {
 
 // Run stops at a proposal that needs more signatures. Until then, it only takes access away.
 func (a *Apply) Run(ctx context.Context) (_ *Result, err error) {
-	if a.run, err = a.newRun(ctx, byApply); err != nil {
+	if a.run, err = a.newRun(ctx); err != nil {
 		return nil, err
 	}
 	a.run.Company, a.run.isDryRun, a.run.open = a.Company, a.IsDryRun, a.Open

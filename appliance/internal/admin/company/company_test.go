@@ -12,6 +12,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect"
 )
 
 // parseExample reads the example after replacements.
@@ -211,5 +212,24 @@ func TestPortalAndHelpDeskInheritTheLook(t *testing.T) {
 				t.Errorf("%s has %s = %v", in.Name, key, in.settings[key])
 			}
 		}
+	}
+}
+
+func TestMicrosoftMailGetsOAuth(t *testing.T) {
+	company := mustParseExample(t,
+		"smtp://mail.acme.example", "smtp://smtp.office365.com",
+		`user = "portal"`, `oauth = { tenant = "acme.onmicrosoft.com", client_id = "4eb2306e" }`)
+	settings := pickKeys(company.instances.of(portalPart)[0].settings, "url", "company", "help", "smtp")
+	if text := formatTable(settings); !strings.Contains(text, "[smtp.oauth]") {
+		t.Errorf("the portal's settings lack OAuth:\n%s", text)
+	}
+
+	x := &installation{part: portalPart, request: &request{Secrets: map[string]string{"portal-smtp.secret": "b"}}}
+	err := x.withTrialConfig(settings, func(path string) error {
+		_, err := connect.ReadInviter(path) // which asks nobody
+		return err
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-// Package company is `strongroom connect plan`, `apply` and `setup`. It makes a tenant and its connectors match one file, with
+// Package company is `strongroom connect plan` and `apply`. It makes a tenant and its connectors match one file, with
 // one proposal.
 //
 // It runs on an operator's machine, and has each connector's server do its own steps, through ssh. So no client key leaves its
@@ -11,11 +11,10 @@
 //	parts.go      the connectors that it can have, and their defaults
 //	paths.go      which settings name secrets, and which name files to copy
 //	export.go     writes it for a tenant that runs
-//	setup.go      writes it from questions.go, checks.go and answers*.go, and installs it
 //
 // On the operator's machine:
 //
-//	apply.go      plan and apply; run.go has the steps that they share with setup
+//	apply.go      plan and apply; run.go has their steps on the servers
 //	instance.go   what one connector on one server has to change; secrets.go says where its secrets come from
 //	tokenkeys.go  where the portals have their keys for ID tokens
 //	plan.go       what the cluster has to change, with webhook.go and doors.go; proposal.go finds or opens the proposal

@@ -9,7 +9,6 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
@@ -28,7 +27,7 @@ func (e Export) Write(ctx context.Context, o *Operator, path string) error {
 	if err := e.checkFlags(path); err != nil {
 		return term.WithExit(term.ExitUsage, err)
 	}
-	r, err := o.newRun(ctx, byApply)
+	r, err := o.newRun(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,8 +56,10 @@ func (e Export) checkFlags(path string) error {
 	if err := checkTenant(e.Tenant); err != nil {
 		return fmt.Errorf("--tenant: %w", err)
 	}
-	if err := checkServers(strings.Join(e.Servers, ",")); err != nil {
-		return fmt.Errorf("--from: %w", err)
+	for _, name := range e.Servers {
+		if err := checkServer(name); err != nil {
+			return fmt.Errorf("--from: %w", err)
+		}
 	}
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s exists; name a new file with --file", path)

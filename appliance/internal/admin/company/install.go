@@ -122,7 +122,7 @@ func (x *installation) readNeighbours() map[string]string {
 		j, errJournal := x.folder.readJournal(p)
 		switch {
 		case p == x.part, errConfig != nil, errJournal != nil:
-		case !readHeader(text).isEdited:
+		case !isEdited(text):
 			configs[p.Name] = text
 		case text == "" && j.Staged != "":
 			configs[p.Name] = j.Staged
@@ -163,11 +163,10 @@ func (x *installation) stage(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	if x.request.Writer == byApply {
-		noteStaged := func(j *journal, _ table) { j.Tenant, j.Staged = x.request.Tenant, x.request.Config }
-		if err := x.updateJournal(noteStaged); err != nil {
-			return err
-		}
+
+	noteStaged := func(j *journal, _ table) { j.Tenant, j.Staged = x.request.Tenant, x.request.Config }
+	if err := x.updateJournal(noteStaged); err != nil {
+		return err
 	}
 	if err := x.writeAttachments(x.folder); err != nil {
 		return err
@@ -232,9 +231,6 @@ func (x *installation) activateConnector(ctx context.Context, service serviceSta
 			return errors.Join(err, x.rollBack(ctx))
 		}
 	}
-	if x.request.Writer == bySetup {
-		return nil
-	}
 	if err := x.removeUnusedSecrets(); err != nil {
 		return err
 	}
@@ -250,21 +246,23 @@ func (x *installation) writeConfigAndSecrets() error {
 			return err
 		}
 	}
-	name, body := x.configFile(), x.request.Config
+	if x.request.KeepsConfig {
+		return nil
+	}
+
+	name := x.configFile()
 	present, err := x.folder.readText(name)
-	switch {
-	case err != nil, x.request.KeepsConfig && x.request.Draft == "":
+	if err != nil {
 		return err
-	case x.request.KeepsConfig:
-		name, body = name+".new", x.request.Draft
-	case present != "" && readHeader(present).isEdited:
+	}
+	if present != "" && isEdited(present) {
 		if err := x.folder.writeSecret(name+formerSuffix, strings.TrimSpace(present)); err != nil { // a URL in it may have a password
 			return err
 		}
 		x.note("the edited configuration is kept as %s", x.folder.pathOf(name+formerSuffix))
 	}
 	hint := "`strongroom connect " + x.Name + " example` explains all keys."
-	return x.folder.writePublic(name, []byte(header{writer: x.request.Writer}.addTo(body, hint)))
+	return x.folder.writePublic(name, []byte(addHeader(x.request.Config, hint)))
 }
 
 func (x *installation) replaceSecret(s setting) error {

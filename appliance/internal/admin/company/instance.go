@@ -26,7 +26,6 @@ type instance struct {
 	suspectedAs string            // a suspended client that it may be
 	changes     []string
 	keepsConfig bool
-	draft       string // see request.Draft
 }
 
 func (in *instance) String() string { return fmt.Sprintf("%s on %s", in.Name, in.server) }
@@ -106,7 +105,7 @@ func (in *instance) findChanges(ofSecrets []string) {
 
 // losesEdits reports whether a configuration would be replaced that somebody has written or changed on the server.
 func (in *instance) losesEdits() bool {
-	return !in.keepsConfig && in.state.Config != "" && readHeader(in.state.Config).isEdited
+	return !in.keepsConfig && in.state.Config != "" && isEdited(in.state.Config)
 }
 
 // instances are in the order of parts, and then in that of their servers.

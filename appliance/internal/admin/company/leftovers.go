@@ -15,7 +15,7 @@ import (
 // It can't reach a server that has left the file altogether. It suspends that one's clients last, so that no sign-in
 // waits for an approval. If the change could open that server for more people, it suspends them first.
 
-// findLeftovers looks at the other connectors that setup or apply has installed on the file's servers.
+// findLeftovers looks at the other connectors that apply has installed on the file's servers.
 func (a *Apply) findLeftovers(ctx context.Context, result *Result) {
 	r := a.run
 	seen := slices.Clone(r.instances)

@@ -68,7 +68,7 @@ func (x *installation) inspectModule() (state tokenKeyState, _ error) {
 
 // ensureModuleKey makes the portal's first key in its module, and lets the package's service use a TPM.
 func (x *installation) ensureModuleKey(ctx context.Context) error {
-	if moduleOf(x.settings) == nil || x.request.Writer == bySetup {
+	if moduleOf(x.settings) == nil {
 		return nil
 	}
 	err := x.withModuleConfig(func(path string) error {

@@ -32,7 +32,7 @@ func (r *run) connectorCommand(in *instance, words ...string) string {
 }
 
 func (r *run) startCommand(in *instance) string {
-	if in.state.Service == serviceUnmanaged && (r.settings.Folder != "" || r.writer == byApply) {
+	if in.state.Service == serviceUnmanaged {
 		return r.connectorCommand(in)
 	}
 	return r.commandOn(in, "systemctl enable --now "+in.unit())
@@ -48,24 +48,6 @@ func (r *run) describeNewClientSecrets(changed instances) (lines []string) {
 		if original, _ := r.instances.findOriginal(c); c.isOfClient() && original.instance == c.instance && !strings.Contains(c.state.Config, c.value) {
 			client := applicationOf(c.owner)
 			lines = append(lines, withComment(r.showFileCommand(c.instance, c.value), fmt.Sprintf("the secret for %+q", client)))
-		}
-	}
-	return lines
-}
-
-// describeStarts has the commands that follow setup, which starts no service.
-func (r *run) describeStarts() (lines []string) {
-	add := func(command, comment string) { lines = append(lines, withComment(command, comment)) }
-	for _, in := range r.instances {
-		switch listens := "it listens on " + stringAt(in.settings, "listen"); in.part {
-		case portalPart:
-			add(r.startCommand(in), listens+", where "+r.originOf(portalPart)+" must lead")
-		case radiusPart:
-			add(r.startCommand(in), listens)
-			add(r.showFileCommand(in, vpnSecretFile), "the shared secret for the VPN gateway")
-		case syncPart:
-			add(r.connectorCommand(in, "run --dry-run"), "shows who would be invited")
-			add(r.startCommand(in), "invites them")
 		}
 	}
 	return lines

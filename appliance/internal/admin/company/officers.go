@@ -158,22 +158,6 @@ func (c officerChoice) rankEntry(entry string) int {
 	return len(c.present)
 }
 
-// mergeOfficers adds officers with one SSH key to a list. One who is in it keeps their account and their passkeys.
-func mergeOfficers(list, added []string) []string {
-	list = slices.Clone(list)
-	for _, o := range parseOfficers(added) {
-		i, was := indexOfOfficer(list, o.Name), findOfficer(list, o.Name)
-		if i < 0 {
-			list = append(list, o.entry())
-		} else if !slices.Contains(was.Keys, o.Keys[0]) {
-			was.Keys = slices.DeleteFunc(was.Keys, func(key string) bool { return was.Account == "" || !isPasskey(key) })
-			was.Keys = append(was.Keys, o.Keys...)
-			list[i] = was.entry()
-		}
-	}
-	return list
-}
-
 func describeKey(line string) string {
 	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))
 	switch {

@@ -3,7 +3,6 @@ package company
 import (
 	"crypto/ecdh"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -20,18 +19,6 @@ func newPasskey(t *testing.T, seed byte) string {
 	}
 	fields := struct{ Type, Curve, Point, RPID string }{ssh.KeyAlgoSKECDSA256, "nistp256", string(key.PublicKey().Bytes()), "acme.example"}
 	return machine.Operator{Key: ssh.Marshal(fields)}.PublicKey()
-}
-
-func TestSetupKeepsAnOfficersAccountAndPasskeys(t *testing.T) {
-	withPasskey := func(entry string) []string {
-		return []string{strings.Replace(entry, "olga", "olga account=olga "+newPasskey(t, 1), 1)}
-	}
-	first, second := newOfficer(t, "olga", 1), newOfficer(t, "olga", 2)
-	for _, given := range []string{first, second} {
-		if diff := cmp.Diff(withPasskey(given), mergeOfficers(withPasskey(first), []string{given})); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
-		}
-	}
 }
 
 func TestOfficersGetPasskeysOnlyAtFirstOrOnRequest(t *testing.T) {

@@ -51,7 +51,6 @@ var (
 const (
 	ldapPasswordFile = "ldap.secret"
 	smtpPasswordFile = "smtp.secret" // or the client secret of OAuth
-	vpnSecretFile    = "vpn.secret"
 	tokenKeysFile    = "portal-tokens.pem"
 )
 

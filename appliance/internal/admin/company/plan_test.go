@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"golang.org/x/crypto/ssh"
 
 	"strongroom.internal/api/wire"
@@ -30,7 +29,7 @@ func newGoalAndPresent() (goal, present) {
 	return goal{
 		keys:     []wire.SetupClient{{PublicKey: []byte("key"), Role: "frontend", Name: "portal-a"}},
 		policy:   wire.Policy{Managed: true},
-		frontend: webhookGoal{url: "https://2fa.acme.example/notices", secret: "whsec_x", addsMissing: true},
+		frontend: webhookGoal{url: "https://2fa.acme.example/notices", secret: "whsec_x"},
 	}, present{trustDomain: "test", tenant: &wire.Tenant{Name: "acme"}}
 }
 
@@ -45,33 +44,6 @@ func mustPlan(t *testing.T, want goal, has present) *plan {
 		t.Fatal(err)
 	}
 	return p
-}
-
-func TestSetupAddsToThePresentPolicy(t *testing.T) {
-	olga, otto, newOtto, omar := newOfficer(t, "olga", 1), newOfficer(t, "otto", 2), newOfficer(t, "otto", 3), newOfficer(t, "omar", 4)
-	policy := wire.Policy{
-		BrowserDays: 14, Managed: true, Officers: []string{olga, otto}, PasskeyRPID: "acme.example", PasskeyOrigins: []string{"https://login.acme.example"},
-	}
-	s := &Setup{answers: leastFlags(), newOfficers: []string{newOtto, omar}, savedOfficers: []string{newOfficer(t, "removed", 5)}}
-	want := wire.Policy{
-		BrowserDays: 14, Managed: true, AllowReveal: true, FoldNames: true, Officers: []string{olga, newOtto, omar},
-		PasskeyRPID: "acme.example", PasskeyOrigins: []string{"https://login.acme.example", "https://2fa.acme.example"},
-	}
-	if got, _ := s.mergePolicy(policy, true); !cmp.Equal(want, got) {
-		t.Errorf("(-want +got):\n%s", cmp.Diff(want, got))
-	}
-	want.AllowReveal = false
-	if got, _ := s.mergePolicy(want, true); got.AllowReveal {
-		t.Error("a new key has turned allow_reveal on again")
-	}
-	policy.PasskeyRPID = "fa.acme.example"
-	if got, warnings := s.mergePolicy(policy, true); len(got.PasskeyOrigins) != 1 || len(warnings) != 1 {
-		t.Errorf("under another relying party: %v, %q", got.PasskeyOrigins, warnings)
-	}
-	s.newOfficers = nil
-	if got, _ := s.mergePolicy(wire.Policy{}, false); !cmp.Equal(wire.Policy{}, got) {
-		t.Errorf("without a new key, a policy that operators have removed becomes %+v", got)
-	}
 }
 
 func TestPlanLeavesASuspendedClientSuspended(t *testing.T) {

@@ -1,6 +1,7 @@
 package company
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,22 @@ func TestCodeDomainIsSetOnlyForNewCompaniesAndFollowsThePortal(t *testing.T) {
 	for _, origin := range []string{"", "https://192.0.2.1:8443", "https://[::1]", "https://a_b.example"} {
 		if got := codeDomainOf(origin); got != "" {
 			t.Errorf("%q has the domain %q", origin, got)
+		}
+	}
+}
+
+func TestPortalBecomesAPasskeyOriginOnlyUnderTheRelyingParty(t *testing.T) {
+	const login, portal = "https://login.acme.example", "https://2fa.acme.example"
+	for relyingParty, want := range map[string][]string{"acme.example": {login, portal}, "fa.acme.example": {login}} {
+		present := wire.Policy{PasskeyRPID: relyingParty, PasskeyOrigins: []string{login}}
+		got, warnings := mustParseExample(t).completePolicy(present, false)
+
+		if !slices.Equal(got.PasskeyOrigins, want) {
+			t.Errorf("under %s, the origins are %q, want %q", relyingParty, got.PasskeyOrigins, want)
+		}
+		isWarned := strings.Contains(strings.Join(warnings, "\n"), "passkeys won't work at 2fa.acme.example")
+		if isWarned == slices.Contains(want, portal) {
+			t.Errorf("under %s, the warnings are %q", relyingParty, warnings)
 		}
 	}
 }

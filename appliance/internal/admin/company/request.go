@@ -30,12 +30,15 @@ const (
 	stepRoster step = "store the roster of"
 )
 
+// byApply is the only Writer of a request.
+const byApply = "apply"
+
 // request is one step for one connector. It has secrets: never print it.
 type request struct {
 	Step      step
 	Connector string
 	Folder    string // empty: the package's
-	// Writer is bySetup or byApply. Setup leaves services alone.
+	// Writer is byApply. A server with release 1.11 writes it into the header of the configuration.
 	Writer      string
 	Config      string // TOML, without a header
 	Authority   []byte // of the cluster
@@ -43,7 +46,7 @@ type request struct {
 	Secrets     map[string]string // by their files
 
 	KeepsConfig bool        // for stepActivate and stepClose: the present configuration stays
-	Draft       string      // with KeepsConfig: is written beside it
+	Draft       string      // empty; release 1.11 sends it, and Serve refuses unknown fields
 	Reveal      string      // for stepReveal: the file
 	PublicKeys  attachments // for stepPublish
 	LookUp      lookUp
@@ -84,7 +87,7 @@ type serverState struct {
 	MayRunFormerConfig bool // an earlier run has ended between writing the configuration and the restart
 	Journal            journal
 	Roster             []string // nil: the server's release keeps none
-	// Neighbours has the configurations of the server's other connectors, as setup or apply has written or staged them.
+	// Neighbours has the configurations of the server's other connectors, as apply has written or staged them.
 	Neighbours map[string]string
 }
 

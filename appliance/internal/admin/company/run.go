@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
@@ -14,10 +13,7 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// levelSetUpTenant is the feature level of the proposal.
-const levelSetUpTenant = 5
-
-// Operator is who runs setup, plan or apply.
+// Operator is who runs plan or apply.
 type Operator struct {
 	*term.Terminal
 	Cluster   *client.Client
@@ -61,11 +57,10 @@ func (r *Result) needFlag(flag string) {
 	}
 }
 
-// run has the steps that setup, plan and apply share.
+// run has the steps that plan and apply share.
 type run struct {
 	*Operator
 	*Company
-	writer   string
 	isDryRun bool
 	open     []string // doors
 
@@ -76,7 +71,7 @@ type run struct {
 	typed    map[string]string // passwords for the servers that lack them
 }
 
-func (o *Operator) newRun(ctx context.Context, writer string) (*run, error) {
+func (o *Operator) newRun(ctx context.Context) (*run, error) {
 	cluster, err := o.Cluster.GetCluster(ctx)
 	if err != nil {
 		return nil, err
@@ -84,8 +79,7 @@ func (o *Operator) newRun(ctx context.Context, writer string) (*run, error) {
 	if o.transport == nil {
 		o.transport = server.send
 	}
-	r := &run{Operator: o, writer: writer, cluster: cluster, supplied: map[string]string{}, typed: map[string]string{}}
-	return r, r.needLevel(levelSetUpTenant, writer)
+	return &run{Operator: o, cluster: cluster, supplied: map[string]string{}, typed: map[string]string{}}, nil
 }
 
 func (r *run) needLevel(level int, what string) error {
@@ -121,7 +115,7 @@ func (r *run) send(ctx context.Context, in *instance, q request) (reply, error) 
 		}
 	}
 
-	q.Connector, q.Folder, q.Writer, q.Authority = in.Name, r.settings.Folder, r.writer, r.Authority
+	q.Connector, q.Folder, q.Writer, q.Authority = in.Name, r.settings.Folder, byApply, r.Authority
 	q.Config, q.Attachments, q.Secrets = formatTable(in.settings), in.attachments, in.secrets
 	answer, err := r.transport(in.server, ctx, &q)
 	for _, note := range answer.Notes {
@@ -129,10 +123,8 @@ func (r *run) send(ctx context.Context, in *instance, q request) (reply, error) 
 	}
 	switch {
 	case err != nil:
-	case answer.Problems != nil && r.writer == byApply:
-		err = r.locateProblems(in, answer.Problems)
 	case answer.Problems != nil:
-		err = fmt.Errorf("%s: %s", in.configPath(), strings.Join(answer.Problems, "\n"))
+		err = r.locateProblems(in, answer.Problems)
 	case answer.Error != "":
 		err = errors.New(answer.Error)
 	default:
@@ -192,10 +184,6 @@ func (r *run) try(ctx context.Context, in *instance) error {
 
 // chooseSkips has apply try only what changes. Otherwise, an outage would keep operators from removing an application.
 func (r *run) chooseSkips(in *instance) connect.SetupSkips {
-	if r.writer == bySetup {
-		return connect.SetupSkips{}
-	}
-
 	present, _ := in.readPresentSettings() // keepsServer is false if it can't be read
 	hasNewGroups := hasMoreThan(r.listNamedGroups(in.settings), r.listNamedGroups(present))
 	return connect.SetupSkips{Directory: in.keepsServer("ldap") && !hasNewGroups, Mail: in.keepsServer("smtp")}
@@ -266,7 +254,7 @@ func (r *run) activateConnectors(ctx context.Context, all instances) error {
 		if in.state.Service.shouldRun() {
 			r.Say("starting %s", in)
 		}
-		if _, err := r.send(ctx, in, request{Step: stepActivate, KeepsConfig: in.keepsConfig, Draft: in.draft}); err != nil {
+		if _, err := r.send(ctx, in, request{Step: stepActivate, KeepsConfig: in.keepsConfig}); err != nil {
 			return err
 		}
 	}

@@ -174,9 +174,6 @@ func (r *run) askForPassword(c secretCopy) (string, error) {
 		return r.typed[name], nil
 	}
 	flag := "--secret " + name + "=FILE"
-	if r.writer == bySetup {
-		flag = passwordFlag(name)
-	}
 	if c.key == "service_account_file" { // it has several lines
 		return "", fmt.Errorf("no server has %s; give %s", name, flag)
 	}

@@ -18,6 +18,9 @@ import (
 // server is where a connector runs: thisMachine, or a destination of ssh.
 type server string
 
+// thisMachine is the server on which the operator runs the command.
+const thisMachine = "local"
+
 // InstallCommand is the hidden command below `strongroom connect` that calls Serve.
 const InstallCommand = "setup-install"
 
@@ -36,9 +39,13 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	decoder := json.NewDecoder(io.LimitReader(in, maxMessage))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&r); err != nil {
-		return errors.New("stdin doesn't contain a request from `strongroom connect setup`; " +
+		return errors.New("stdin doesn't contain a request from `strongroom connect apply`; " +
 			"both machines need the same version of Strongroom")
 	}
+	if r.Writer != byApply { // its sender wouldn't expect that a step starts the service
+		return errors.New("this server takes requests only from `strongroom connect plan` and `apply`")
+	}
+
 	fmt.Fprintln(out) // a login script may have left a line open
 	return json.NewEncoder(out).Encode(answerRequest(ctx, &r, systemd))
 }

@@ -58,9 +58,6 @@ func runSystemctl(ctx context.Context, arguments ...string) (string, error) {
 
 // findServiceState counts a unit for another folder than the package's only if its command names the configuration.
 func (x *installation) findServiceState(ctx context.Context) (serviceState, error) {
-	if x.request.Writer == bySetup {
-		return serviceUnmanaged, nil
-	}
 	shown, err := x.units.runCommand(ctx, "show", "--property=ActiveState,ExecStart", x.unit())
 	_, errSystemd := os.Stat("/run/systemd/system") // sd_booted(3)
 	switch {

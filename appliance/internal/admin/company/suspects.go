@@ -30,7 +30,7 @@ func (r *run) markRefused(ctx context.Context) {
 // The connector's other settings still change, because it still serves.
 func (r *run) checkNeighboursAreTrusted(in *instance) error {
 	door := r.instances.nameClient(in)
-	if r.writer != byApply || slices.Contains(r.open, door) {
+	if slices.Contains(r.open, door) {
 		return nil
 	}
 

@@ -29,7 +29,7 @@ func (x *installation) try(ctx context.Context) error {
 			x.note("warning: %s", warning)
 		}
 		if err != nil {
-			return withAdvice(err, x.request.Writer)
+			return withAdvice(err)
 		}
 		if key := stringAt(x.settings, "tls_key_file"); key != "" && x.folder.mayBeUnreadable(x.folder.pathOf(key)) {
 			x.note("warning: the user strongroom-%s must be able to read %s", x.Name, key)

@@ -21,7 +21,6 @@ type webhookGoal struct {
 	formerURL string // at which the connector receives it today
 	// isInDoubt is for a URL without a digest: the secret is new to a server, or the server to the cluster.
 	isInDoubt     bool
-	addsMissing   bool
 	replacesOther bool
 }
 
@@ -45,7 +44,7 @@ func (p *plan) planWebhook(destination string, want webhookGoal, has present) *w
 	case want.url == "", present == want.urlWithDigest(), present == want.url && !want.isInDoubt:
 		return nil
 	case plain == want.url:
-	case want.replacesOther, plain == "" && want.addsMissing, plain != "" && plain == want.formerURL:
+	case want.replacesOther, plain == "", plain == want.formerURL:
 		summary = cmp.Or(plain, "none") + " -> " + want.url
 	default:
 		p.warn("the tenant's webhook %s doesn't lead to %s, so people get no messages from there. To change that, add --set-webhook", destination, want.url)
@@ -82,7 +81,7 @@ const noticesPath = "/notices"
 
 // findWebhookGoal is that of the portal, or of the connector for SMS.
 func (r *run) findWebhookGoal(p *part) webhookGoal {
-	g := webhookGoal{addsMissing: r.writer == byApply || r.hasNewKeys(r.instances), replacesOther: r.SetWebhook || p == smsPart}
+	g := webhookGoal{replacesOther: r.SetWebhook || p == smsPart}
 	for _, in := range r.instances.of(p) {
 		file := stringAt(in.settings, p.webhookSetting)
 		if file == "" || in.isRefused {
