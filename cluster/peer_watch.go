@@ -54,7 +54,7 @@ type pong struct {
 	Members     []Member        `cbor:"4,keyasint"` // in it, and where this node reaches them
 	LogMissing  int64           `cbor:"5,keyasint"` // entries of the key-usage log that it has still to fetch
 	WantsPad    bool            `cbor:"6,keyasint"` // its Raft log has to go on to another segment, see eraser
-	Marks       bool            `cbor:"7,keyasint"` // it knows marks: see markedStates. An earlier release would stop at one
+	Marks       bool            `cbor:"7,keyasint"` // always true: a leader with release 1.11 marks no state without it
 	Reached     *signedPosition `cbor:"8,keyasint"` // by this node
 	Yours       *signedPosition `cbor:"9,keyasint"` // by the node that asks, as far as this one knows
 
@@ -162,7 +162,6 @@ type peerReport struct {
 	applied        uint64
 	logTime        int64
 	wantsPadding   bool
-	knowsMarks     bool
 	link           linkTimes
 
 	configIndex uint64   // of the newest committed configuration that it knows
@@ -345,7 +344,7 @@ func (r *Raft) pingMember(m Member) {
 	offset = min(max(r.watch.reports[m.ID].offset, offset-took/2), offset+took/2)
 	r.watch.reports[m.ID] = peerReport{
 		at: time.Now(), offset: offset, step: p.Step, clockConfirmed: p.Vouches, logTime: p.LogTime,
-		applied: p.Applied, wantsPadding: p.WantsPad, knowsMarks: p.Marks,
+		applied: p.Applied, wantsPadding: p.WantsPad,
 		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, message: p.Said, level: p.Level, addresses: p.Members,
 		isReady: !p.Unready, fitness: p.Fitness, reaches: reaches,
 		link: r.watch.reports[m.ID].link.add(took, max(slowLatency, r.cfg.Heartbeat/4)),

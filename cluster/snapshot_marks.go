@@ -286,7 +286,7 @@ func (s *markedStates) advanceSigning(ctx context.Context) error {
 
 // isMarkDue says whether this node leads and has to mark another state.
 func (s *markedStates) isMarkDue() bool {
-	if s.r.raft.State() != raft.Leader || !s.r.canMajorityApplyMarks() {
+	if s.r.raft.State() != raft.Leader {
 		return false
 	}
 	s.mu.Lock()

@@ -326,8 +326,7 @@ func (c *Client) SnapshotMAC(ctx context.Context, message []byte) ([]byte, error
 	return snapshotMAC(ctx, c, message)
 }
 
-// backupKey is the call for hsm.Pool.BackupKey. Its name makes a process of release 1.5 refuse it. That process would
-// ignore the backup's seed, and no later one could open the file.
+// backupKey is the call for hsm.Pool.BackupKey.
 var backupKey = registerCall("backup-key-v2", func(ctx context.Context, s *Server, about []byte) ([]byte, error) {
 	return s.Pool.BackupKey(ctx, about)
 })

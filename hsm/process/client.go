@@ -76,14 +76,7 @@ type connection struct {
 	// waiting are the callers, by the ID of their request. It is nil once the process is gone.
 	waiting map[uint64]chan response
 	ended   chan struct{}
-	// hasFingerprints is HasFingerprints from the process's first status report. It is set before the connection
-	// becomes the current one.
-	hasFingerprints bool
 }
-
-// earlierReleaseReason is the status text for a module whose process is too old to derive the keys by which repeated
-// codes are recognised.
-const earlierReleaseReason = "its process runs an earlier release: run `systemctl restart strongroom-module`"
 
 // Open starts the process and waits until its module is open. Errors are those of opening a module: hsm.ErrGone, ErrPIN
 // and ErrUnfit.
@@ -215,7 +208,6 @@ func (c *Client) connect(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 
-	l.hasFingerprints = said.HasFingerprints
 	c.mu.Lock()
 	c.current = l
 	c.mu.Unlock()
@@ -253,10 +245,6 @@ func (c *Client) applyStatusReport(n *statusReport) {
 		n.State.Status = hsm.Gone
 		n.State.Reason = fmt.Sprintf("the clock of its process is off by %v: end the process, and the node starts another",
 			off.Round(time.Second))
-	}
-	if !n.HasFingerprints && n.State.Status == hsm.Ready {
-		n.State.Status = hsm.Gone
-		n.State.Reason = earlierReleaseReason
 	}
 	c.setState(n.State)
 }
@@ -316,10 +304,6 @@ func (c *Client) call(ctx context.Context, name string, q, a any) error {
 }
 
 func (c *Client) callOn(ctx context.Context, l *connection, name string, q, result any) error {
-	// Such a process would ignore the key, and answer with a MAC under the pepper. Its other calls work, so the node can say what is wrong.
-	if m, isMatch := q.(matchRequest); isMatch && m.Attempt.TypedKey != 0 && !l.hasFingerprints {
-		return fmt.Errorf("%w: %s", hsm.ErrGone, earlierReleaseReason)
-	}
 	raw, err := encode(q)
 	if err != nil {
 		return err

@@ -2,64 +2,15 @@ package process
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"strongroom.internal/hsm"
 )
-
-// asEarlierRelease relays the messages of a process, and leaves out of its status reports what release 1.6 doesn't know.
-func asEarlierRelease(process io.ReadWriteCloser) io.ReadWriteCloser {
-	ours, relay := net.Pipe()
-	go func() {
-		_, _ = io.Copy(process, relay)
-		_ = process.Close()
-	}()
-	go func() {
-		defer relay.Close()
-		out := &sender{to: relay}
-		_ = readMessages(process, func(message []byte) error {
-			var a response
-			if err := decode(message, &a); err != nil {
-				return err
-			}
-			if a.News != nil {
-				a.News.HasFingerprints = false
-			}
-			return out.send(a)
-		})
-	}()
-	return ours
-}
-
-func TestProcessOfAnEarlierReleaseIsAskedForNoFingerprint(t *testing.T) {
-	r := newRig(t)
-	check(t, r.Client.Close())
-	client, err := Open(t.Context(), Config{Start: func(ctx context.Context) (io.ReadWriteCloser, error) {
-		process, err := r.config.Start(ctx)
-		return asEarlierRelease(process), err
-	}})
-	check(t, err)
-	defer client.Close()
-
-	const advice = "systemctl restart strongroom-module"
-	if state := client.State(); state.Status != hsm.Gone || !strings.Contains(state.Reason, advice) {
-		t.Errorf("the state is %+v", state)
-	}
-	_, err = client.Match(t.Context(), &hsm.Attempt{Typed: []byte("a code"), TypedKey: 1})
-	if !errors.Is(err, hsm.ErrGone) || !strings.Contains(err.Error(), advice) {
-		t.Errorf("asking for a fingerprint: %v", err)
-	}
-	if _, err = client.Match(t.Context(), &hsm.Attempt{}); errors.Is(err, hsm.ErrGone) {
-		t.Errorf("a call without a fingerprint key: %v", err)
-	}
-}
 
 // Status reports and the supervisor set the state at the same time. The log must still end with the state that holds.
 func TestChangesOfStateAreReportedOneAtATimeAndInOrder(t *testing.T) {

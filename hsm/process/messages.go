@@ -36,7 +36,7 @@ type statusReport struct {
 	Info  hsm.Info  `cbor:"2,keyasint"`
 	Time  time.Time `cbor:"3,keyasint"` // by the system clock, as that process reads it
 	User  int       `cbor:"4,keyasint"`
-	// HasFingerprints is false for the process of release 1.6, which would make a code's fingerprint under another key than the other nodes.
+	// HasFingerprints is always true. A node with release 1.11 doesn't use a process that leaves it out.
 	HasFingerprints bool `cbor:"5,keyasint"`
 }
 

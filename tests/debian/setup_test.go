@@ -47,7 +47,7 @@ func setUpThreeMachines(t *testing.T, r release) []*machine {
 	first.install("openssh-client")
 	first.run(newToken + "node; " + newToken + "safe; " + newOperator)
 	first.fails(setup("", "192.0.2.1", "1", "mistyped"), "refused the PIN")
-	first.fails(setup("", "192.0.2.1", "1", "user-pin", "found", "bank.example", "ann=absent.pub"), "absent.pub")
+	first.fails(setup("", "192.0.2.1", "1", "user-pin", "create", "bank.example", "ann=absent.pub"), "absent.pub")
 	t.Log(first.run(setup("create", "bank.example", "ann=ann/operator.pub", "/root/safe", "1", "user-pin", "officer-pin")))
 	for i, m := range all[1:] {
 		m.install("")
@@ -115,5 +115,5 @@ func setUpWithTPM(t *testing.T, r release) {
 			mkdir /srv/$name
 			swtpm socket --tpm2 --daemon --tpmstate dir=/srv/$name --server type=unixio,path=/srv/$name/tpm --flags not-need-init,startup-clear &>/dev/null
 		done; chgrp tss /srv/node/tpm`)
-	t.Log(m.run(setup("", "127.0.0.1", "/srv/node/tpm", "1", "", "found", "bank.example", "ann=ann/operator.pub", "/root/safe", "/srv/safe/tpm", "1", "", "passphrase")))
+	t.Log(m.run(setup("", "127.0.0.1", "/srv/node/tpm", "1", "", "create", "bank.example", "ann=ann/operator.pub", "/root/safe", "/srv/safe/tpm", "1", "", "passphrase")))
 }

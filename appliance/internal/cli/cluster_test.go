@@ -54,7 +54,6 @@ func TestStatusListsTroublesWorstFirst(t *testing.T) {
 		"a learner":        {func(s *clusterStatus) { s.Nodes[2].Role = "learner" }, "too-few-nodes"},
 		"no key of a day":  {func(s *clusterStatus) { s.Nodes[2].ownView.DayKeyProblem = "the TPM has no room" }, "setup"},
 		"a weak module":    {func(s *clusterStatus) { s.Nodes[2].ownView.ModuleWarning = "its firmware leaks" }, "setup"},
-		"earlier release":  {func(s *clusterStatus) { s.FeatureLevel = 3; each(func(n *nodeStatus) { n.KnownLevel = 3 })(s) }, "setup"},
 	} {
 		s := &clusterStatus{Quorum: true, Approvals: 2, FeatureLevel: 4}
 		for i := range 3 {

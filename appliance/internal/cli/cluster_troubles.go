@@ -146,7 +146,7 @@ func (s *clusterStatus) backupTroubles(now time.Time) (all []wire.Trouble) {
 			const text = "none of the nodes that answer has found a scheduled backup of the last two days"
 			all = append(all, wire.Trouble{Cause: "backup-old", Text: text, Fix: fix})
 		}
-	case !s.hasNode(func(n nodeStatus) bool { return !n.Ready || n.Version == "" }): // in 1.5.0, only a node that was ready tells of its schedule
+	case !s.hasNode(func(n nodeStatus) bool { return n.Version == "" }): // a node that hasn't answered may have a schedule
 		all = append(all, wire.Trouble{
 			Cause: "no-backups", Text: "no node makes backups automatically",
 			Fix: "Set backup.to on each node, and run `systemctl reload strongroom`. " + fix,
@@ -202,10 +202,6 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 		Text: "these officers' entries name no account, so each could approve for an account of their own that has another name: " +
 			strings.Join(s.officersWithoutAccount, ", "),
 		Fix: `Add account=NAME to each entry. See "Officer keys" in manual-setup.md.`,
-	})
-	add(s.hasNode(func(n nodeStatus) bool { return n.Version != "" }) && newest < levelNodesReportExpiry, wire.Trouble{
-		Text: "the nodes run an earlier release, which doesn't report what expires",
-		Fix:  "Upgrade them. Until then, check the dates in `strongroom client list`.",
 	})
 	for _, n := range s.Nodes {
 		add(n.ModuleStatus != "" && !n.ModuleApart, n.attributeTrouble(wire.Trouble{

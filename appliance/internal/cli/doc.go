@@ -15,8 +15,6 @@
 //	login.go         looks an account up in the directory
 //	linux_only.go    the commands that Windows and macOS refuse
 //	duration.go      durations in days
-//	levels.go        the feature levels that commands look for
-//	compat.go        commands and nodes of earlier releases
 //	manpages.go      the man pages, with the build tag manpages
 //
 // Commands on a node:

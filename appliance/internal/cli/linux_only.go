@@ -24,7 +24,7 @@ var linuxOnly = []struct {
 		safe.AskCommand, "node recovery-key",
 	}},
 	{why: "it opens the safe", commands: []string{"backup verify"}, flag: "safe"},
-	{why: "connectors run as Linux services", commands: []string{"connect", "radius"}},
+	{why: "connectors run as Linux services", commands: []string{"connect"}},
 	{why: "it runs a node (the container image has it too)", commands: []string{"dev"}},
 	{why: "it locks a journal", commands: []string{"account import"}},
 	{why: "it locks the file of links", commands: []string{"account invite", "account reset"}, flag: "out"},

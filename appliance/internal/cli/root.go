@@ -123,7 +123,7 @@ func addTopLevelCommands(root *cobra.Command, t *term.Terminal, version string) 
 		newClockCommand(t))
 
 	// These are hidden.
-	root.AddCommand(newDeprecatedRadiusCommand(t), newOfficerCommand(t), newTakeKeysCommand(t), newCheckSafeCommand(t))
+	root.AddCommand(newOfficerCommand(t), newTakeKeysCommand(t), newCheckSafeCommand(t))
 	root.AddCommand(newAskSafeCommand(t))
 	root.AddCommand(newIdentifyModuleCommand(t))
 }

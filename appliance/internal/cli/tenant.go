@@ -50,7 +50,7 @@ func (o *connection) getTenantWithFailures(q request) (any, error) {
 // getExistingTenant reads a tenant. A tenant exists as soon as something names it, so a typing mistake would make a new one. Only the
 // first tenant of a cluster is made without --new-tenant.
 func (o *connection) getExistingTenant(q request, name string) (*wire.Tenant, error) {
-	known, err := listTenants(q)
+	known, err := q.GetTenants(q.ctx)
 	if err != nil {
 		return nil, err
 	}

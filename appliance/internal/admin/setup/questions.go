@@ -45,10 +45,9 @@ func checkReadable(path string) error {
 	return err
 }
 
-// askHowToGetCluster returns "create", "join" or "restore". Scripts may answer "found", which means "create".
+// askHowToGetCluster returns "create", "join" or "restore".
 func (s *installer) askHowToGetCluster() (string, error) {
-	aliases := map[string]string{"found": "create"}
-	return s.ChooseWithAliases("Create a new cluster, join one, or restore a backup", aliases, "create", "join", "restore")
+	return s.Choose("Create a new cluster, join one, or restore a backup", "create", "join", "restore")
 }
 
 // askInitArgs returns the arguments of `strongroom init`.

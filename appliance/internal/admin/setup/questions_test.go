@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"strongroom.internal/appliance/internal/base/term"
 )
 
 func TestTheSafeIsInNoFolderOfAnotherUser(t *testing.T) {
@@ -28,19 +26,6 @@ func TestTheSafeIsInNoFolderOfAnotherUser(t *testing.T) {
 	t.Setenv("SUDO_UID", uid)
 	if err := checkOwnedByRootOrCaller(file); err != nil {
 		t.Errorf("the folder of the user who called sudo: %v", err)
-	}
-}
-
-func TestSetupTakesFoundForCreate(t *testing.T) {
-	for answer, want := range map[string]string{"create": "create", "found": "create", "join": "join", "restore": "restore", "make": ""} {
-		var asked strings.Builder
-		s := &installer{Terminal: &term.Terminal{In: strings.NewReader(answer + "\n"), Err: &asked}}
-		if got, err := s.askHowToGetCluster(); got != want || (err != nil) != (want == "") {
-			t.Errorf("the answer %q gives %q and %v, want %q", answer, got, err, want)
-		}
-		if strings.Contains(strings.ToLower(asked.String()), "found") {
-			t.Errorf("the question offers found: %s", &asked)
-		}
 	}
 }
 
