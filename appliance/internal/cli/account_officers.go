@@ -218,7 +218,7 @@ func (o *connection) chooseOfficersPasskeys(a *wire.Account, named []string) (ke
 		switch {
 		case k.Passkey == nil || len(named) > 0 && !slices.Contains(named, k.ID):
 		case k.Passkey.SSHKey == "":
-			o.Say("passkey %s (%+q) is left out: it is not a P-256 key, or the node is older than 1.7", k.ID, k.Name)
+			o.Say("passkey %s (%+q) is left out: it is not a P-256 key", k.ID, k.Name)
 		case k.State != wire.StateActive || !k.Passkey.Usable:
 			o.Say("passkey %s (%+q) is left out: it is suspended, or the policy doesn't accept it", k.ID, k.Name)
 		default:

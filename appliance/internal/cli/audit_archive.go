@@ -84,7 +84,7 @@ belongs in ~/.pgpass or PGPASSFILE. archive.md says more, and links to examples 
 			}
 			o.Say("%d new entries are stored", result.Inserted)
 			if err := reportArchiveRun(c.Context(), cluster, result, int(warnAfter.Hours())); err != nil { // the archive is complete all the same
-				o.Say("the cluster has not recorded this run (below feature level 4 it can't): %v", err)
+				o.Say("the cluster has not recorded this run: %v", err)
 			}
 			if record != "" {
 				if err := recordArchivedExtents(c.Context(), cluster, db, result, record); err != nil {

@@ -61,7 +61,7 @@ func (l clusterLog) awaitCosignatures(ctx context.Context, tree string, checkpoi
 	return checkpoint, nil
 }
 
-// readCosignedCheckpoint falls back on the newest checkpoint, for a node that lags or is of an earlier release.
+// readCosignedCheckpoint falls back on the newest checkpoint, for a node that lags.
 func (l clusterLog) readCosignedCheckpoint(ctx context.Context, tree string, minSize int64) ([]byte, error) {
 	checkpoint, err := l.cluster.GetCosignedCheckpoint(ctx, tree, wire.CosignedCheckpointQuery{MinSize: minSize})
 	if err != nil {

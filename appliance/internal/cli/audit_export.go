@@ -231,7 +231,7 @@ type clusterLog struct {
 }
 
 // recordExport has the cluster log and sign an entry. Otherwise an old export of an idle log would look like one of a quiet period.
-// An export goes on without it: an older cluster can't do it, nor can one without a majority. The answer has the changes of signers.
+// An export goes on without it, because a cluster without a majority can't do it. The answer has the changes of signers.
 func (l clusterLog) recordExport(ctx context.Context, config *export.Config) error {
 	answer, err := l.cluster.GetLogEntries(ctx, wire.LogQuery{Export: wire.ExportBegin, From: config.Asked.From, To: config.Asked.To})
 	if err == nil && answer.Export != nil {

@@ -119,7 +119,7 @@ func summarizeDrill(d *safe.Drill, isLogged bool) *drillSummary {
 // offerDrill ends a ceremony after which the recovery isn't proved. The safe is open, and its custodians are there.
 func (o *connection) offerDrill(ctx context.Context, s *safe.Safe, cluster *client.Client) error {
 	seen, err := cluster.GetCluster(ctx)
-	if err != nil || seen.FeatureLevel < machine.LevelDrills || seen.Recovery == nil {
+	if err != nil || seen.Recovery == nil {
 		return nil // the ceremony itself has succeeded
 	}
 	o.sayRecovery(seen.Recovery)
@@ -150,7 +150,7 @@ func (o *connection) saveAndReportBackup(
 	}
 
 	seen, err := cluster.GetCluster(ctx)
-	if err == nil && seen.FeatureLevel >= machine.LevelDrills {
+	if err == nil {
 		receipt := node.NewBackupReceipt(made, backups.IsOnThisMachine(ctx, path) && safe.IsOnAnyNode(ctx, seen.Nodes))
 		err = cluster.ReportBackup(ctx, wire.BackupReceipt{Receipt: machine.Encode(receipt)})
 	}

@@ -95,7 +95,7 @@ func (e *extendCommand) proposeExtension(q request) (any, error) {
 	}
 	keepsLifetimes := e.lifetime == 0 && e.keyLifetime == 0 && !e.untilSuspended
 	if e.reopen && len(clients) == 1 && keepsLifetimes && time.Now().Before(clients[0].RenewUntil) {
-		return q.Suspend(q.ctx, wire.Suspension{Client: r.Clients[0], Reopen: true}) // this works at every feature level
+		return q.Suspend(q.ctx, wire.Suspension{Client: r.Clients[0], Reopen: true})
 	}
 	return q.Suspend(q.ctx, wire.Suspension{Extend: r, Reopen: e.reopen})
 }

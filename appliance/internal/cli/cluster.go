@@ -191,8 +191,10 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 	}
 	var asking sync.WaitGroup
 	for i, n := range seen.Nodes {
-		s.Nodes[i] = nodeStatus{ID: n.ID, Role: "learner", APIAddress: n.APIAddress, ModuleSerial: n.ModuleSerial}
-		s.Nodes[i].ModuleKind, s.Nodes[i].ModuleProof = labelsOfNode(n)
+		s.Nodes[i] = nodeStatus{
+			ID: n.ID, Role: "learner", APIAddress: n.APIAddress,
+			ModuleSerial: n.ModuleSerial, ModuleKind: n.ModuleKind, ModuleProof: n.ModuleProof,
+		}
 		switch {
 		case n.Leader:
 			s.Nodes[i].Role = "leader"

@@ -48,7 +48,7 @@ func newKeyListCommand(o *connection) *cobra.Command {
 				return nil, err
 			}
 			if len(seen.Keys.List) == 0 {
-				return nil, errors.New("the node that answers lists no keys: it is still joining, or runs a release before 1.8")
+				return nil, errors.New("the node that answers lists no keys: it is still joining")
 			}
 			o.followRoots(q.ctx, q.Client, seen.Keys.Roots)
 			table := keyTable{Rotation: seen.Keys.Rotation, Keys: buildKeyRows(seen.Keys.List, time.Now())}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 
@@ -30,29 +29,16 @@ log records you, the reason (at most 128 bytes) and each module. The status stil
 	}
 }
 
-// askForLabels has the admission of a node say what its module is, if the cluster's feature level allows that. The text must not
-// call a module better than the request shows.
-func (o *connection) askForLabels(q request, r *wire.JoinRequest) error {
-	seen, err := q.GetCluster(q.ctx)
-	if err != nil {
-		return err
-	}
-	if r.WithLabels = seen.FeatureLevel >= machine.LevelModuleLabels; !r.WithLabels {
-		return nil
-	}
+// askForLabels has the admission of a node say what its module is. The text must not call a module better than the
+// request shows.
+func (o *connection) askForLabels(r *wire.JoinRequest) {
+	r.WithLabels = true
 	labels := node.LabelModule(r.ModuleDetails, r.BootProof)
 	kind, proof := labels.Lines()
 	o.expectedLines = append(o.expectedLines, proof)
 	if labels.Kind == machine.KindSoftware { // a later release may know more software than this one
 		o.expectedLines = append(o.expectedLines, kind)
 	}
-	return nil
-}
-
-// labelsOfNode also works with the answer of a node of an earlier release, which has none.
-func labelsOfNode(n wire.Node) (kind, proof string) {
-	own := machine.Member{Module: n.Module}.ShownLabels()
-	return cmp.Or(n.ModuleKind, string(own.Kind)), cmp.Or(n.ModuleProof, string(own.Proof))
 }
 
 func newIdentifyModuleCommand(t *term.Terminal) *cobra.Command {

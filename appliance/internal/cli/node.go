@@ -137,9 +137,7 @@ func (o *connection) proposeNode(q request, r *wire.JoinRequest) (*wire.Proposal
 		"node: " + strconv.QuoteToASCII(r.Node),
 		fmt.Sprintf("keys: SHA-256 %x", machine.JoinHash(api.JoinMember(r), r.TransportKey)),
 	}
-	if err := o.askForLabels(q, r); err != nil {
-		return nil, err
-	}
+	o.askForLabels(r)
 	if open, err := findOpenProposal(q, o.expectedLines); open != nil || err != nil {
 		return open, err
 	}

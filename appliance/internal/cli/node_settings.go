@@ -20,7 +20,7 @@ type nodeSettings struct {
 	id, apiAddress string
 }
 
-// listSettings leaves out the nodes that haven't answered, and those of releases that don't tell their settings.
+// listSettings leaves out the nodes that haven't answered.
 func (s *clusterStatus) listSettings() (all []nodeSettings) {
 	for _, n := range s.Nodes {
 		if n.ownView.Settings != nil {

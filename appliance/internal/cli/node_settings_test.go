@@ -24,7 +24,7 @@ func onDisk(path string) *wire.NodeSettings {
 
 func withNames(names ...string) *wire.NodeSettings { return &wire.NodeSettings{APINames: names} }
 
-// newStatusWithSettings returns a cluster of the nodes n1, n2 and so on. nil stands for an earlier release.
+// newStatusWithSettings returns a cluster of the nodes n1, n2 and so on. nil stands for one that hasn't answered.
 func newStatusWithSettings(all []*wire.NodeSettings) *clusterStatus {
 	s := &clusterStatus{}
 	for i, settings := range all {
@@ -41,17 +41,17 @@ func TestStatusWarnsOnlyOfBackupsThatStayOnANode(t *testing.T) {
 		nodes nodes
 		want  string // a pattern
 	}{
-		"one bucket":         {nodes{inBucket("a"), inBucket("a")}, `^$`},
-		"a prefix each":      {nodes{inBucket("a/n1"), inBucket("a/n2")}, `^$`},
-		"a folder each":      {nodes{onShare("/mnt/n1"), onShare("/mnt/n2")}, `^$`},
-		"a disk each":        {nodes{onDisk("/n1"), onDisk("/n2")}, `^$`},
-		"an earlier release": {nodes{inBucket("a"), nil}, `^$`},
-		"a hanging folder":   {nodes{onShare("/mnt"), {}}, `^$`},
-		"a bucket each":      {nodes{inBucket("a"), inBucket("b")}, `^note: node n2 .*s3://b.* n1 .*s3://a`},
-		"one schedule":       {nodes{onDisk("/n1"), onDisk("")}, `^note: node n2 makes no backups`},
-		"the default":        {nodes{onDisk("/var"), inBucket("a")}, `^warning: node n1: .*own disk.*\[backup\] of node n2`},
-		"no schedule":        {nodes{inBucket("a"), onDisk("")}, `^warning: node n2: it makes no backups`},
-		"a missing mount":    {nodes{onShare("/var"), onDisk("/var")}, `^warning: node n2: .*Mount that`},
+		"one bucket":       {nodes{inBucket("a"), inBucket("a")}, `^$`},
+		"a prefix each":    {nodes{inBucket("a/n1"), inBucket("a/n2")}, `^$`},
+		"a folder each":    {nodes{onShare("/mnt/n1"), onShare("/mnt/n2")}, `^$`},
+		"a disk each":      {nodes{onDisk("/n1"), onDisk("/n2")}, `^$`},
+		"a silent node":    {nodes{inBucket("a"), nil}, `^$`},
+		"a hanging folder": {nodes{onShare("/mnt"), {}}, `^$`},
+		"a bucket each":    {nodes{inBucket("a"), inBucket("b")}, `^note: node n2 .*s3://b.* n1 .*s3://a`},
+		"one schedule":     {nodes{onDisk("/n1"), onDisk("")}, `^note: node n2 makes no backups`},
+		"the default":      {nodes{onDisk("/var"), inBucket("a")}, `^warning: node n1: .*own disk.*\[backup\] of node n2`},
+		"no schedule":      {nodes{inBucket("a"), onDisk("")}, `^warning: node n2: it makes no backups`},
+		"a missing mount":  {nodes{onShare("/var"), onDisk("/var")}, `^warning: node n2: .*Mount that`},
 	} {
 		s, said := newStatusWithSettings(c.nodes), ""
 		for _, trouble := range s.backupPlaceTroubles() {

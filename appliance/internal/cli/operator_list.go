@@ -26,7 +26,7 @@ func newOperatorListCommand(o *connection) *cobra.Command {
 		Use:   "list",
 		Short: "List the operators, when each key was last used, and how many must approve",
 		Long: `The last use is a day in UTC, or never. For a key that is older than the cluster's record of uses, it can
-be "not since" the day on which that record began. It is unknown until all nodes run a release that records uses.`,
+be "not since" the day on which that record began.`,
 		Example: "  strongroom operators list",
 		RunE: o.runRequest(func(q request) (any, error) {
 			cluster, err := q.GetCluster(q.ctx)

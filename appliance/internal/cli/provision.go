@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"path/filepath"
 	"time"
 
@@ -209,10 +208,6 @@ func newClusterCodeCommand(o *connection) *cobra.Command {
 			seen, err := q.GetCluster(q.ctx)
 			if err != nil {
 				return nil, err
-			}
-			if len(seen.Nodes) == 0 || seen.Nodes[0].IdentityKey == nil {
-				return nil, fmt.Errorf("node %s runs a release that can't make a cluster's code: "+
-					"upgrade the nodes first", seen.Node)
 			}
 			code, err := pairing.NewClusterCode(seen)
 			if err != nil {

@@ -249,26 +249,3 @@ func TestCountedAttemptsReachTheLogWithTheirReason(t *testing.T) {
 		t.Errorf("the log has %d counts, want one for each account", len(counts))
 	}
 }
-
-func TestEntriesOfFeatureLevel6GiveRows(t *testing.T) {
-	t.Parallel()
-	s := site.StartWithNamedClients(t, 6)
-	app, _ := s.EnrolApp(s.InviteWithID("ann"))
-	w := s.WatchRows()
-
-	b := s.NewBrowser()
-	b.TicksTrust = true
-	b.Authorise(site.ChatClient).EnterSSOPassword("ann").EnterCode(app.NextCode()).RequireTokens(site.ChatClient)
-	b.Authorise(site.TicketsClient).RequireTokens(site.TicketsClient)
-	w.NameCredentials("ann")
-	w.ExpectNewRows("admitted code at Chat Norway with authenticator", "admitted code at Payroll with authenticator (session)")
-	b.Restart()
-	b.Authorise(site.ChatClient).EnterSSOPassword("ann").RequireTokens(site.ChatClient)
-	w.ExpectNewRows("admitted browser at with browser")
-
-	b.Authorise(site.ConsoleClient).RequireName("note") // which this level can't log
-	s.SetRules(wire.Rule{Name: "closed", Deny: true})
-	s.OpenChat("ann")
-	w.ExpectNewRows("refused refused-by-rule closed at Chat Norway")
-	w.ExpectReportsToAgree()
-}

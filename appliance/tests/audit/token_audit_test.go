@@ -304,20 +304,10 @@ func TestKeptTokensFromAModuleAgree(t *testing.T) {
 
 func TestKeptTokensAreNotCheckedIfTheExportLacksSomething(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{
-		Company: true, PortalTables: site.OrdinaryClientTables, Level: account.LevelTokenStatements - 1,
-	})
+	s := site.Start(t, site.Config{Company: true, PortalTables: site.OrdinaryClientTables})
 	carl := s.HireSSOUser("carl")
-	s.Node.RaiseLevel()
 	newer := carl.Authorise(site.ChatClient).RequireTokens(site.ChatClient)
-
-	s.Node.UnknownField.Store("statement")
-	ofOlderNode := carl.Authorise(site.ChatClient).RequireTokens(site.ChatClient)
-
-	whole := s.ExportLog()
-	whole.ExpectFinding(ofOlderNode.ID, exitNotChecked, "records neither its key nor its person")
-	whole.RequireAgreement(newer.ID)
-	whole.ExpectFinding(carl.Tokens.ID, exitNotChecked, "records neither its key nor its person")
+	s.ExportLog().RequireAgreement(newer.ID)
 
 	afterProof := fmt.Sprint(int64(newer.Claims["strongroom_entry"].(float64)) + 2)
 	s.ExportLog("--from", afterProof).ExpectFinding(newer.ID, exitNotChecked, "its session began before the export")

@@ -46,6 +46,7 @@ func TestKeptTokensNeverAgreeWithOlderEntries(t *testing.T) {
 		isRefused  bool
 	}{
 		{file: token(), want: unchecked},
+		{file: token(), want: "records neither its key nor its person"},
 		{file: "\ufefftime;token\r\n1;\"" + token() + "\"\r\n2;" + token(), want: unchecked},
 		{file: `{"id_token":"` + token(`"wiki,old"`, `["wiki,old"]`) + `"}`, want: unchecked},
 		{file: token() + "\n" + token("t1", "t2"), want: `"t2" in line 2: the log has no entry for it`, isRefused: true},

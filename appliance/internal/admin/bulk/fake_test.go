@@ -42,8 +42,7 @@ type fakeCluster struct {
 	keysOnly string                // an account
 	memory   map[string]remembered // by account and key
 	fault    func(r *http.Request) fault
-	closed   bool   // policy forbids imports
-	earlier  string // the problem with which a cluster below feature level 4 refuses create_account
+	closed   bool // policy forbids imports
 	limit    int
 	now      time.Time
 	adds     int // requests to add
@@ -157,9 +156,6 @@ func (f *fakeCluster) add(w http.ResponseWriter, r *http.Request, name string) {
 	}
 	uri, err := otp.ParseURI(body.Authenticator.URI.Reveal())
 	switch _, exists := f.accounts[name]; {
-	case body.CreateAccount && f.earlier != "":
-		problem(w, 422, f.earlier, "")
-		return
 	case !exists && !body.CreateAccount:
 		problem(w, 404, "not-found", "")
 		return

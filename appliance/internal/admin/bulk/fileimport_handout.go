@@ -99,7 +99,7 @@ func (i *FileImport) checkOtherOwners(ctx context.Context, im *Import, rows []*R
 	}
 	progress := time.NewTicker(2 * time.Second)
 	defer progress.Stop()
-	canTell, err := im.findOtherOwners(ctx, rows, func(accounts int) {
+	err := im.findOtherOwners(ctx, rows, func(accounts int) {
 		select {
 		case <-progress.C:
 			i.Say("looking for other owners: %d accounts so far", accounts)
@@ -111,8 +111,6 @@ func (i *FileImport) checkOtherOwners(ctx context.Context, im *Import, rows []*R
 		return err
 	case err != nil:
 		i.Say("note: the serial numbers were not compared with those of other accounts: %v", err)
-	case !canTell:
-		i.Say("note: a node is older than 1.7, so only this machine's journal says whether somebody else has a token")
 	}
 
 	shared := 0

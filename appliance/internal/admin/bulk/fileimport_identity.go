@@ -31,10 +31,7 @@ func (i *FileImport) findSPIFFEID(ctx context.Context, cluster *client.Client, l
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
 	page, err := cluster.ListAccounts(ctx, wire.AccountQuery{Limit: 1})
-	if p, is := errors.AsType[*client.Problem](err); is && (p.Named("no-route") || p.Named("feature-level")) || err == nil && page.Caller == "" {
-		return nil, term.WithExit(term.ExitUsage, errors.New("the certificate of this client key doesn't name its "+
-			"tenant yet: run `strongroom client renew` with it, and import again"))
-	} else if err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("asking the cluster which client has this key "+
 			"(an import needs a front-end's key): %w", err)
 	}

@@ -100,9 +100,8 @@ func (r *Row) advanceCounter(codes [2]otp.Code) {
 }
 
 // findOtherOwners sets otherOwner in the rows whose token another account has. It looks for their serial numbers in the
-// labels of the tenant's authenticators, so it also knows of imports from other files and machines. canTell is false if
-// a node is too old to give labels.
-func (im *Import) findOtherOwners(ctx context.Context, rows []*Row, onPage func(seen int)) (canTell bool, err error) {
+// labels of the tenant's authenticators, so it also knows of imports from other files and machines.
+func (im *Import) findOtherOwners(ctx context.Context, rows []*Row, onPage func(seen int)) error {
 	byLabel := map[string][]*Row{}
 	for _, r := range rows {
 		serial, label := r.record.Serial, r.record.URI.Account
@@ -118,14 +117,13 @@ func (im *Import) findOtherOwners(ctx context.Context, rows []*Row, onPage func(
 		request, cancel := im.newRequestContext(ctx, "")
 		page, err := im.Cluster.ListAccounts(request, query)
 		cancel()
-		switch {
-		case isProblem(err, "invalid"), isProblem(err, "malformed"), isProblem(err, "no-route"):
-			return false, nil
-		case err != nil:
-			return false, err
-		case ctx.Err() != nil:
-			return false, ctx.Err()
+		if err != nil {
+			return err
 		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
 		for _, a := range page.Accounts {
 			for _, label := range a.Labels {
 				markOtherOwner(byLabel[label], a.Account)
@@ -137,7 +135,7 @@ func (im *Import) findOtherOwners(ctx context.Context, rows []*Row, onPage func(
 		seen += len(page.Accounts)
 		onPage(seen)
 	}
-	return true, nil
+	return nil
 }
 
 func markOtherOwner(rows []*Row, holder string) {

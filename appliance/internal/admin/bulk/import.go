@@ -184,11 +184,6 @@ func (im *Import) importRow(ctx context.Context, r *Row) error {
 		return err
 	}
 	err = im.sendDespiteOverload(ctx, key, send)
-	if im.Create && (isProblem(err, "feature-level") || isProblem(err, "invalid")) { // a cluster below feature level 4 needs two requests
-		if token.CreateAccount, err = false, im.createAccount(ctx, r.Account); err == nil {
-			err = im.sendDespiteOverload(ctx, key, send)
-		}
-	}
 	switch {
 	case err == nil && a.Issued.Credential == "": // the answer to an invitation doesn't name a credential that was there
 		r.settle(Refused, "its account has this token already")

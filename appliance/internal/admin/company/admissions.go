@@ -20,10 +20,6 @@ type extension []wire.Client
 // maxExtensionClients keeps the text of the proposal within its limit, also with long names.
 const maxExtensionClients = 50
 
-func (r *run) canAdmitUntilSuspended() bool {
-	return r.cluster.FeatureLevel >= machine.LevelUntilSuspended
-}
-
 // listServedClients returns the clients of the file's connectors whose keys work, sorted and each once.
 func (r *run) listServedClients() []wire.Client {
 	trusted := slices.DeleteFunc(slices.Clone(r.instances), func(in *instance) bool { return in.isRefused })
@@ -53,10 +49,6 @@ func (r *run) warnOfAdmissionEnds() {
 
 // planExtension leaves out the clients that the cluster refuses, because an extension would let them in again.
 func (r *run) planExtension(result *Result) extension {
-	if !r.canAdmitUntilSuspended() {
-		return nil
-	}
-
 	dated := slices.DeleteFunc(r.listServedClients(), func(c wire.Client) bool { return c.UntilSuspended })
 	if rest := len(dated) - maxExtensionClients; rest > 0 {
 		r.Say("warning: %d more admissions have an end date. Apply again after the approval", rest)

@@ -11,7 +11,6 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/cluster/machine"
 	"strongroom.internal/tests/rig"
 )
 
@@ -90,26 +89,4 @@ func TestPlanAndCheckWarn30DaysBeforeAnEndDate(t *testing.T) {
 			}
 		}
 	}
-}
-
-// The parallel tests wait until this one has ended, so only its own node sees the lower level.
-func TestApplyAdmitsWithEndDatesBelowLevel8(t *testing.T) {
-	known := machine.Known
-	machine.Known = machine.LevelUntilSuspended - 1
-	t.Cleanup(func() { machine.Known = known })
-
-	t.Run("site", func(t *testing.T) {
-		s := startSite(t, newGuardedFile(), "")
-		s.requireEndDates("directory-a", "portal-a", "radius-a")
-		if changes := s.mustRun(newGuardedFile(), dryRun).Changes; len(changes) > 0 {
-			t.Errorf("the plan is %q", changes)
-		}
-
-		identity := "spiffe://test/tenant/acme/verifier/radius-a"
-		request := wire.Suspension{Extend: &wire.Extension{Clients: []string{identity}, UntilSuspended: true}}
-		_, err := s.operators["alice"].Cluster.Suspend(t.Context(), request)
-		if err == nil || !strings.Contains(err.Error(), "level") {
-			t.Errorf("removing an end date: %v", err)
-		}
-	})
 }

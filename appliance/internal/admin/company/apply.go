@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/base/policysetting"
 	"strongroom.internal/appliance/internal/base/term"
 )
 
@@ -183,17 +182,6 @@ func (a *Apply) choosePolicy(ctx context.Context) (err error) {
 		return term.WithExit(term.ExitConfig, fmt.Errorf("%s: %w", r.document.Path, r.document.AddLine(err, "policy: ", "")))
 	}
 	r.want.policy = policy
-	return r.checkPolicyLevel()
-}
-
-// checkPolicyLevel refuses what the cluster would refuse only after apply has closed applications.
-func (r *run) checkPolicyLevel() error {
-	for _, key := range sortedKeys(encodeWire(r.want.policy)) {
-		setting, _ := policysetting.Find(key)
-		if err := r.needLevel(int(setting.Level), key); err != nil {
-			return fmt.Errorf("%w, or leave it out of the file until then", err)
-		}
-	}
 	return nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/policysetting"
 	"strongroom.internal/appliance/internal/base/policysetting/settingtest"
-	"strongroom.internal/cluster/account"
 )
 
 func TestCodeDomainIsSetOnlyForNewCompaniesAndFollowsThePortal(t *testing.T) {
@@ -103,27 +102,5 @@ func TestPlanOfANewInstallationWarnsOfNoWeakening(t *testing.T) {
 	goal.policy.Officers = []string{newOfficer(t, "olga", 1), newOfficer(t, "otto", 2)}
 	if got := mustPlan(t, goal, has).warnings; len(got) > 0 {
 		t.Errorf("the warnings are %q", got)
-	}
-}
-
-func TestPlanRefusesEachSettingBelowItsLevel(t *testing.T) {
-	for _, c := range settingtest.ListCases(t, time.Now()) {
-		if c.Level <= account.LevelAccessRules { // which all cases need
-			continue
-		}
-		r := &run{cluster: &wire.Cluster{}}
-		r.want.policy = c.Weak
-		if c.Weaker == policysetting.IfOff {
-			r.want.policy = c.Strict
-		}
-
-		r.cluster.FeatureLevel = c.Level - 1
-		if err := r.checkPolicyLevel(); err == nil || !strings.Contains(err.Error(), c.Name) {
-			t.Errorf("%s below its level: %v", c.Name, err)
-		}
-		r.cluster.FeatureLevel = c.Level
-		if err := r.checkPolicyLevel(); err != nil {
-			t.Errorf("%s at its level: %v", c.Name, err)
-		}
 	}
 }

@@ -21,8 +21,7 @@ func (r *run) propose(ctx context.Context) (*wire.Proposal, error) {
 		return nil, err
 	}
 
-	request := wire.ClientRequest{Tenant: r.settings.Tenant, Setup: &p.change}
-	request.UntilSuspended = r.canAdmitUntilSuspended()
+	request := wire.ClientRequest{Tenant: r.settings.Tenant, Setup: &p.change, UntilSuspended: true}
 	return r.findOrOpenProposal(ctx, p.matches, func() (*wire.Proposal, error) {
 		return r.Cluster.AdmitClient(ctx, request)
 	})

@@ -86,7 +86,7 @@ type serverState struct {
 	IsUnfinished       bool // an earlier run has written files, and hasn't seen the service run with them
 	MayRunFormerConfig bool // an earlier run has ended between writing the configuration and the restart
 	Journal            journal
-	Roster             []string // nil: the server's release keeps none
+	Roster             []string
 	// Neighbours has the configurations of the server's other connectors, as apply has written or staged them.
 	Neighbours map[string]string
 }

@@ -12,7 +12,7 @@ import (
 
 func (p *part) rosterFile() string { return "." + p.Name + ".roster" }
 
-// readRoster never returns nil, which stands for a release that keeps no roster.
+// readRoster never returns nil, because an operator with release 1.11 would then write no roster.
 func (x *installation) readRoster() ([]string, error) {
 	text, err := x.folder.readText(x.rosterFile())
 	return append([]string{}, strings.Fields(text)...), err
@@ -55,8 +55,7 @@ func (a *Apply) suspendDeparted(ctx context.Context) error {
 	slices.Sort(roster)
 
 	for _, in := range r.instances {
-		keepsRoster := !in.isRefused && in.state.Roster != nil
-		if !keepsRoster || slices.Equal(in.state.Roster, roster) {
+		if in.isRefused || slices.Equal(in.state.Roster, roster) {
 			continue
 		}
 		if _, err := r.send(ctx, in, request{Step: stepRoster, Roster: roster}); err != nil {

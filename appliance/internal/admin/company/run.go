@@ -10,7 +10,6 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/cluster/machine"
 )
 
 // Operator is who runs plan or apply.
@@ -80,13 +79,6 @@ func (o *Operator) newRun(ctx context.Context) (*run, error) {
 		o.transport = server.send
 	}
 	return &run{Operator: o, cluster: cluster, supplied: map[string]string{}, typed: map[string]string{}}, nil
-}
-
-func (r *run) needLevel(level int, what string) error {
-	if int(r.cluster.FeatureLevel) < level {
-		return fmt.Errorf("the cluster has feature level %d, and %s needs %d: upgrade all nodes first", r.cluster.FeatureLevel, what, level)
-	}
-	return nil
 }
 
 func (r *run) listNodes() (addresses []string) {
@@ -194,7 +186,7 @@ func (r *run) listKeys(of instances) (keys []wire.SetupClient) {
 		for _, key := range in.keys {
 			keys = append(keys, wire.SetupClient{
 				PublicKey: in.state.PublicKeys[key.setting], Role: key.role, Name: r.instances.nameClient(in),
-				NoNameSearch: in.part == siemPart && r.cluster.FeatureLevel >= machine.LevelWithheldNames,
+				NoNameSearch: in.part == siemPart,
 			})
 		}
 	}
@@ -211,11 +203,7 @@ func (r *run) planCluster() (*plan, error) {
 	r.want.keys, r.want.frontend, r.want.gateway = r.listKeys(r.instances), r.findWebhookGoal(portalPart), r.findWebhookGoal(smsPart)
 	r.want.frontend.isInDoubt = r.want.frontend.isInDoubt || earlier.frontend.isInDoubt
 	r.want.gateway.isInDoubt = r.want.gateway.isInDoubt || earlier.gateway.isInDoubt
-	p, err := makePlan(r.want, r.has)
-	if err == nil && (p.change.Gateway != nil || r.hasNewKeys(r.instances.of(siemPart))) {
-		err = r.needLevel(machine.LevelWholeSetup, "a new [siem] or [sms]")
-	}
-	return p, err
+	return makePlan(r.want, r.has)
 }
 
 // stage goes in the order of the file, so that later servers get the secrets that the first one makes.

@@ -17,9 +17,6 @@ type tokenKeyState struct {
 	OwnFile     string            // the one whose keys the module has; empty: none
 }
 
-// levelTokenModules is the feature level that a portal with a module needs.
-const levelTokenModules = 6
-
 // tokenKeySettings are those of [oidc] that say where the keys are.
 var tokenKeySettings = []string{"token_keys_file", "public_keys_dir", "module"}
 
@@ -71,23 +68,16 @@ func (r *run) chooseTokenKeys(ctx context.Context) error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(portals, func(in *instance) bool { return moduleOf(in.settings) != nil }) {
-		return r.needLevel(levelTokenModules, "[portal.oidc.module]")
-	}
 	return nil
 }
 
 // chooseFirstTokenKeys takes TPMs only if all portals have one. Applications trust each portal's key, so one in a file would undo the gain.
 func (r *run) chooseFirstTokenKeys(portals instances) table {
-	problem := r.needLevel(levelTokenModules, "a key in a TPM")
 	for _, in := range portals {
-		if text := in.state.TokenKeys.TPMProblem; text != "" && problem == nil {
-			problem = fmt.Errorf("%s: %s", in.server, text)
+		if problem := in.state.TokenKeys.TPMProblem; problem != "" {
+			r.Say("warning: the key for ID tokens goes into a file, and not into TPMs: %s: %s", in.server, problem)
+			return table{"token_keys_file": tokenKeysFile}
 		}
-	}
-	if problem != nil {
-		r.Say("warning: the key for ID tokens goes into a file, and not into TPMs: %v", problem)
-		return table{"token_keys_file": tokenKeysFile}
 	}
 	return table{"module": table{"kind": config.TPM}}
 }

@@ -86,10 +86,9 @@ type letter struct {
 	exposedIn *wire.Account
 }
 
-// hasTokenOf reports whether the letter's link belongs to an account's open invitation, which may be nil. Nodes of 1.6
-// send no fingerprint, so with them any open invitation passes.
+// hasTokenOf reports whether the letter's link belongs to an account's open invitation, which may be nil.
 func (l letter) hasTokenOf(open *wire.Invitation) bool {
-	return open != nil && (open.Fingerprint == "" || open.Fingerprint == wire.FingerprintInvitation(l.Invitation))
+	return open != nil && open.Fingerprint == wire.FingerprintInvitation(l.Invitation)
 }
 
 // dropCauses keeps only an error's text. Otherwise, a TLS or network error would get the advice that is meant for nodes.

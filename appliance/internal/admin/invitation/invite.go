@@ -74,7 +74,7 @@ func (d *Delivery) inviteAccount(ctx context.Context, row bulk.Name, r wire.NewI
 		term.FormatTime(a.Invitation.ExpiresAt) == term.FormatTime(saved.ExpiresAt) {
 		return saved, d.saveLetter(saved)
 	}
-	if d.DryRun && a.HadFactor && !a.Invitable { // nodes of 1.8.0 send only had_factor
+	if d.DryRun && a.HadFactor && !a.Invitable {
 		err = bulk.RowError("the account has or had a factor: officers can reset it")
 	}
 	if d.DryRun {

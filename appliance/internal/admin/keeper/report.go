@@ -15,10 +15,6 @@ import (
 
 // Report tells the cluster the condition of the whole copy, and returns the cluster's verdict.
 func (k *Keeper) Report(ctx context.Context, status *wire.Cluster, h *Holdings) (*wire.LogCopyVerdict, error) {
-	if status.FeatureLevel < machine.LevelCopyReports {
-		return h.judgeWithoutCluster(), nil
-	}
-
 	report := machine.CopyReport{
 		Finding: machine.CopyIntact, Storage: h.storage,
 		Unbroken: h.unbroken.Index, UnbrokenTime: account.Time(h.unbroken.Time.UnixMilli()),
@@ -35,19 +31,9 @@ func (k *Keeper) Report(ctx context.Context, status *wire.Cluster, h *Holdings) 
 	return verdict, nil
 }
 
-// judgeWithoutCluster gives the verdict while the cluster is too old to remember how far back a copy must reach.
-func (h *Holdings) judgeWithoutCluster() *wire.LogCopyVerdict {
-	if len(h.Faults)+len(h.Gaps) == 0 {
-		return &wire.LogCopyVerdict{}
-	}
-	return &wire.LogCopyVerdict{
-		Problem: "the folder has the faults above. Move damaged files away, and fill gaps with another keeper's files",
-	}
-}
-
 // ReportFailure tells the cluster that this run couldn't verify the copy, unless the run was only interrupted.
 func (k *Keeper) ReportFailure(ctx context.Context, status *wire.Cluster, cause error) {
-	if status.FeatureLevel < machine.LevelCopyReports || isInterrupted(ctx, cause) || errors.Is(cause, platform.ErrLocked) {
+	if isInterrupted(ctx, cause) || errors.Is(cause, platform.ErrLocked) {
 		return
 	}
 	if _, err := k.sendReport(ctx, status.TrustDomain, machine.CopyReport{Finding: machine.CopyUnverified}); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/cluster/node"
 )
@@ -49,10 +48,9 @@ func (o *Operator) PointAtCluster(ctx context.Context, a Admission) (*Candidate,
 		return nil, err
 	}
 
-	candidate := &Candidate{Request: &n.Request}
 	settings, err := pairing.GetSettings.Call(ctx, n.Client, pairing.None{})
-	if err == nil { // a node of an earlier release lacks that route
-		candidate.Settings = &settings
+	if err != nil {
+		return nil, err
 	}
 
 	cluster := pairing.Cluster{Authority: authority, SafeKey: a.SafeKey, ApprovalKey: a.Cluster.ApprovalKey}
@@ -60,7 +58,7 @@ func (o *Operator) PointAtCluster(ctx context.Context, a Admission) (*Candidate,
 		cluster.Peers = append(cluster.Peers, member.APIAddress)
 	}
 	_, err = pairing.Join.Call(ctx, n.Client, cluster)
-	return candidate, err
+	return &Candidate{Request: &n.Request, Settings: &settings}, err
 }
 
 // checkSafeKey finds now what the new node would find after the ceremony.
@@ -86,8 +84,6 @@ func (n *pairedNode) checkFitsCluster(seen *wire.Cluster) error {
 		return fmt.Errorf("node %s runs release %.64q, which is too old for the cluster: install %.64q on it", id, n.Version, seen.Version)
 	case slices.ContainsFunc(seen.Nodes, func(m wire.Node) bool { return !strings.HasPrefix(m.Module, n.ModuleKind+" ") }):
 		return fmt.Errorf("node %s has a module of the kind %s, and the cluster's nodes don't. TPMs and tokens can't be in one cluster", id, n.ModuleKind)
-	case n.ModuleKind == config.TPM && seen.ApprovalKey == "":
-		return fmt.Errorf("node %s of the cluster runs a release that can't admit a TPM by a pairing code: upgrade the nodes first", seen.Node)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func TestSetupWaitsForTheFeatureLevel(t *testing.T) {
 	install := func(known uint32) {
 		rig.Check(t, os.WriteFile(program, fmt.Appendf(nil, "#!/bin/sh\nSTRONGROOM_KNOWN=%d exec '%s' \"$@\"\n", known, rig.Binary(t)), 0o700))
 	}
-	install(3)
+	install(machine.Known - 1)
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Binary: program})
 	node := r.Chassis[0]
 	awaitLevel := func(ctx context.Context, whenWaiting func()) error {
@@ -50,7 +50,8 @@ func TestSetupWaitsForTheFeatureLevel(t *testing.T) {
 	ctx := rig.Deadline(t, rig.Patience)
 	impatient, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	if err := awaitLevel(impatient, giveUp); err == nil || !strings.Contains(err.Error(), "knows level 3; `systemctl restart strongroom`") {
+	advice := fmt.Sprintf("knows level %d; `systemctl restart strongroom`", machine.Known-1)
+	if err := awaitLevel(impatient, giveUp); err == nil || !strings.Contains(err.Error(), advice) {
 		t.Errorf("with the earlier program: %v, want the advice to restart the node", err)
 	}
 

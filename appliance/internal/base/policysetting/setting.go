@@ -1,6 +1,5 @@
-// Package policysetting describes each setting of a tenant's policy once: its feature level, which direction is weaker,
-// and what an auditor is told about that. `connect plan` and the audit report find weakenings with it. The server can't
-// import it, so `make generate` writes the levels into api/internal/server.
+// Package policysetting describes each setting of a tenant's policy once: which direction is weaker, and what an auditor
+// is told about that. `connect plan` and the audit report find weakenings with it.
 //
 //	table.go    the descriptions; a new setting needs a row there
 //	values.go   a policy as the log has it, by the names of the API
@@ -17,14 +16,10 @@ import (
 	"strings"
 )
 
-//go:generate go test -run TestServerHasTheLevels -update
-
 // Setting describes one setting.
 type Setting struct {
 	// Name is the API's name. That of a field of an access rule is "rules.FIELD".
 	Name string
-	// Level is the feature level that a cluster needs for any value but the default.
-	Level uint32
 
 	Weaker Direction
 	// Default is the number that applies while the setting is absent. An absent switch is off, and a list is empty.

@@ -25,11 +25,11 @@ var tenantSettings = []Setting{
 		Risk: "an older sign-in is enough to change factors. By default, unprotected accounts need none for phones",
 	},
 	{
-		Name: "signed_step_ups", Level: 7, Weaker: IfOff,
+		Name: "signed_step_ups", Weaker: IfOff,
 		Risk: "any client can use a person's recent sign-in to add a factor to their account",
 	},
 	{
-		Name: "enforce_step_ups", Level: 9, Weaker: IfOff,
+		Name: "enforce_step_ups", Weaker: IfOff,
 		Risk: "unless each front-end prevents it, a stolen session can remove or resume factors and add app passwords",
 	},
 
@@ -47,7 +47,7 @@ var tenantSettings = []Setting{
 	{Name: "no_browser_trust", Weaker: IfOff, Risk: "a trusted browser signs in without a code"},
 	{Name: "browser_days", Weaker: IfHigher, Default: 30, Risk: "a trusted browser needs no code for longer"},
 	{
-		Name: "fold_names", Level: 4, Weaker: IfChanged, IsSetup: true,
+		Name: "fold_names", Weaker: IfChanged, IsSetup: true,
 		Risk: "it decides whether names such as Ann and ann are one account, so a name may lead to another account",
 	},
 
@@ -56,7 +56,7 @@ var tenantSettings = []Setting{
 	{Name: "minimum_versions", Weaker: IfOlder, Risk: "devices with older or other operating systems get codes"},
 	{Name: "no_codes", Weaker: IfRemoved, Risk: "devices with more operating systems get codes"},
 	{
-		Name: "no_web_devices", Level: 5, Weaker: IfOff,
+		Name: "no_web_devices", Weaker: IfOff,
 		Risk: "an app in a browser counts as a trusted device, although its key isn't in hardware",
 	},
 
@@ -88,29 +88,29 @@ var tenantSettings = []Setting{
 
 	// Passkeys
 	{
-		Name: "passkey_rp_id", Level: 4, Weaker: IfChanged, IsSetup: true, Access: OpensNothing,
+		Name: "passkey_rp_id", Weaker: IfChanged, IsSetup: true, Access: OpensNothing,
 		Risk: "it decides for which domain passkeys work, and those for another domain stop working",
 	},
 	{
-		Name: "passkey_origins", Level: 4, Weaker: IfAdded, IsSetup: true, Access: OpensNothing,
+		Name: "passkey_origins", Weaker: IfAdded, IsSetup: true, Access: OpensNothing,
 		Risk: "further websites or apps can sign people in with their passkeys",
 	},
 	{
-		Name: "passkey_user_verification", Level: 4, Weaker: IfOff,
+		Name: "passkey_user_verification", Weaker: IfOff,
 		Risk: "a passkey works with a touch, without a PIN or a fingerprint",
 	},
-	{Name: "passkey_device_bound", Level: 4, Weaker: IfOff, Risk: "passkeys that are copied to other devices work"},
-	{Name: "passkey_required", Level: 4, Weaker: IfOff, Risk: "codes sign people in again, and codes can be phished"},
+	{Name: "passkey_device_bound", Weaker: IfOff, Risk: "passkeys that are copied to other devices work"},
+	{Name: "passkey_required", Weaker: IfOff, Risk: "codes sign people in again, and codes can be phished"},
 
 	// Password resets, recoveries and removals
 	{Name: "reset_by_code", Weaker: IfOn, Risk: "a stolen phone is enough to reset a password"},
 	{Name: "reset_local_presence", Weaker: IfOff, Risk: "a device can reset a password without being unlocked"},
 	{
-		Name: "allow_web_reset", Level: 5, Weaker: IfOn,
+		Name: "allow_web_reset", Weaker: IfOn,
 		Risk: "a stolen phone and its PIN are enough to reset a password",
 	},
 	{
-		Name: "web_reset_days", Level: 5, Weaker: IfLower, Default: 7,
+		Name: "web_reset_days", Weaker: IfLower, Default: 7,
 		Risk: "an app that was added more recently can reset a password",
 	},
 	{Name: "allow_recovery", Weaker: IfOn, Risk: "an account can be recovered without its factors, after a wait"},
@@ -131,63 +131,63 @@ var tenantSettings = []Setting{
 
 	// Officers
 	{
-		Name: "managed", Level: 4, Weaker: IfChanged, IsSetup: true, Access: MayOpenAllIfOff,
+		Name: "managed", Weaker: IfChanged, IsSetup: true, Access: MayOpenAllIfOff,
 		Risk: "while it is on, officers can reset accounts. While it is off, a leaver can stop their own deletion",
 	},
 	{
-		Name: "officers", Level: 4, Weaker: IfAdded, IsSetup: true, Access: OpensNothing,
+		Name: "officers", Weaker: IfAdded, IsSetup: true, Access: OpensNothing,
 		Risk: "other people or keys can approve resets. By default, the operators do",
 	},
 	{
-		Name: "officer_origins", Level: 5, Weaker: IfAdded, IsSetup: true, Access: OpensNothing,
+		Name: "officer_origins", Weaker: IfAdded, IsSetup: true, Access: OpensNothing,
 		Risk: "further websites can have officers approve resets",
 	},
 	{
-		Name: "officer_approvals", Level: 4, Weaker: IfLower, Default: 2, Access: OpensNothing,
+		Name: "officer_approvals", Weaker: IfLower, Default: 2, Access: OpensNothing,
 		Risk: "fewer officers must approve a reset. With 1, any one officer can take over any account",
 	},
 	{
-		Name: "reset_wait_minutes", Level: 4, Weaker: IfLower, Access: OpensNothing,
+		Name: "reset_wait_minutes", Weaker: IfLower, Access: OpensNothing,
 		Risk: "an owner has less time to stop a reset that they didn't ask for. By default, they have none",
 	},
 
 	// The log
 	{
-		Name: "keep_names_days", Level: 6, Weaker: IfLower, Access: OpensNothing,
+		Name: "keep_names_days", Weaker: IfLower, Access: OpensNothing,
 		Risk: "erased accounts lose their names sooner, so leavers can't be traced. By default, they lose them at once",
 	},
 	{
-		Name: "log_countries", Level: 6, Weaker: IfOff, Access: OpensNothing,
+		Name: "log_countries", Weaker: IfOff, Access: OpensNothing,
 		Risk: "the log doesn't record from which country somebody signs in",
 	},
 
 	// Access rules, and the grace period for enrolment
 	{
-		Name: "rules", Level: 6, Weaker: IfRemoved, Access: MayOpenByRules,
+		Name: "rules", Weaker: IfRemoved, Access: MayOpenByRules,
 		Risk: "this access rule is deleted, and what it refused can be allowed",
 	},
 	{
-		Name: "groups", Level: 6, Weaker: IfChanged, Access: MayOpenByRules,
+		Name: "groups", Weaker: IfChanged, Access: MayOpenByRules,
 		Risk: "access rules with this name apply to another group of the directory",
 	},
 	{
-		Name: "groups_may_be_empty", Level: 7, Weaker: IfAdded, Access: MayOpenByRules,
+		Name: "groups_may_be_empty", Weaker: IfAdded, Access: MayOpenByRules,
 		Risk: "members of these groups escape the access rules if the directory hides them",
 	},
 	{
-		Name: "rule_clients", Level: 6, Weaker: IfRemoved, Access: MayOpenByRules,
+		Name: "rule_clients", Weaker: IfRemoved, Access: MayOpenByRules,
 		Risk: "more clients may ignore the access rules",
 	},
 	{
-		Name: "enrol_until", Level: 6, Weaker: IfLater, Access: MayOpenByRules,
+		Name: "enrol_until", Weaker: IfLater, Access: MayOpenByRules,
 		Risk: "until then, listed people who haven't enrolled sign in with their password alone",
 	},
 	{
-		Name: "enrol_applications", Level: 6, Weaker: IfAdded, Access: MayOpenByRules,
+		Name: "enrol_applications", Weaker: IfAdded, Access: MayOpenByRules,
 		Risk: "more applications take the password alone from listed people who haven't enrolled",
 	},
 	{
-		Name: "enrol_accounts", Level: 6, Weaker: IfHigher, Access: MayOpenByRules,
+		Name: "enrol_accounts", Weaker: IfHigher, Access: MayOpenByRules,
 		Risk: "more or other people who haven't enrolled may sign in with their password alone",
 	},
 }

@@ -1,10 +1,6 @@
 package policysetting_test
 
 import (
-	"flag"
-	"fmt"
-	"go/format"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -55,13 +51,10 @@ func TestEachSettingOfTheAPIHasOneDescription(t *testing.T) {
 		if setting.Weaker == policysetting.InvalidDirection || lacksRisk {
 			t.Errorf("%s needs a direction and a risk", setting.Name)
 		}
-		if strings.Contains(setting.Name, ".") && setting.Level != 0 {
-			t.Errorf("%s has a level, but the server checks only those of wire.Policy's own fields", setting.Name)
-		}
 	}
 
 	for _, name := range undescribed {
-		t.Errorf("%s has no description: add a row to table.go, and run make generate", name)
+		t.Errorf("%s has no description: add a row to table.go", name)
 	}
 }
 
@@ -90,44 +83,6 @@ func TestDefaultsAreThoseOfTheCluster(t *testing.T) {
 		if setting.Default != want[setting.Name] && setting.Name != "rules.remember_days" {
 			t.Errorf("%s has the default %d, want %d", setting.Name, setting.Default, want[setting.Name])
 		}
-	}
-}
-
-func TestLevelsAreThoseOfTheCluster(t *testing.T) {
-	for name, want := range map[string]uint32{
-		"no_web_devices": account.LevelWebApps, "officer_origins": account.LevelHelpDesk,
-		"log_countries": machine.LevelAuditDetails, "rules": account.LevelAccessRules,
-		"signed_step_ups": account.LevelSignedStepUps, "groups_may_be_empty": account.LevelEmptyGroups,
-		"enforce_step_ups": account.LevelEnforcedStepUps,
-	} {
-		if setting, _ := policysetting.Find(name); setting.Level != want {
-			t.Errorf("%s has level %d, want %d", name, setting.Level, want)
-		}
-	}
-}
-
-var update = flag.Bool("update", false, "write the server's table of levels")
-
-func TestServerHasTheLevels(t *testing.T) {
-	const path = "../../../../api/internal/server/tenants_levels.go"
-	source := "// Code generated from appliance/internal/base/policysetting by go generate. DO NOT EDIT.\n\n" +
-		"package server\n\n// settingLevels has the feature level of each setting of a policy that needs one.\n" +
-		"var settingLevels = map[string]uint32{\n"
-	for _, setting := range policysetting.ListTenantSettings() {
-		if setting.Level > 0 {
-			source += fmt.Sprintf("%q: %d,\n", setting.Name, setting.Level)
-		}
-	}
-	want, err := format.Source([]byte(source + "}\n"))
-	check(t, err)
-
-	if *update {
-		check(t, os.WriteFile(path, want, 0o644))
-	}
-	got, err := os.ReadFile(path)
-	check(t, err)
-	if string(got) != string(want) {
-		t.Errorf("%s is out of date: run make generate", path)
 	}
 }
 

@@ -13,10 +13,10 @@ import (
 // relayRecoveryKey adds the safe's recipient to the report of a ready node. In the other direction, it tells the cluster
 // when the supervisor has made or used a recovery key.
 func (n *Node) relayRecoveryKey(ctx context.Context, report *nodereport.Report) error {
-	level, err := node.View(n.node, machine.State.Level)
-	if err != nil || level.Number < machine.LevelRecoveryKeys || !report.IsReady() {
-		return err
+	if !report.IsReady() {
+		return nil
 	}
+
 	keys, err := node.View(n.node, machine.State.RecoveryKeys)
 	if err != nil {
 		return err

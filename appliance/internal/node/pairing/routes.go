@@ -19,9 +19,8 @@ type None struct{}
 
 // The routes, in the order of their use.
 var (
-	claim    = Route[Secret, None]{name: "claim"}
-	Describe = Route[None, Description]{name: "describe"}
-	// GetSettings is apart from Describe, because earlier releases refuse a Description with more fields.
+	claim       = Route[Secret, None]{name: "claim"}
+	Describe    = Route[None, Description]{name: "describe"}
 	GetSettings = Route[None, wire.NodeSettings]{name: "get-settings"}
 	// Probe has the node connect to other nodes. It answers what went wrong with each; empty: nothing.
 	Probe = Route[[]Target, []string]{name: "probe"}

@@ -19,11 +19,9 @@ func (s *Safe) catchUpWithCluster(ctx context.Context, cluster *client.Client, s
 	if err != nil {
 		return nil, err
 	}
-	var history machine.SafeHistory
-	if seen.FeatureLevel >= machine.LevelDrills {
-		if history, err = fetchHistory(ctx, cluster); err != nil {
-			return nil, err
-		}
+	history, err := fetchHistory(ctx, cluster)
+	if err != nil {
+		return nil, err
 	}
 	if known == nil {
 		return s.confirmRoster(seen, history)

@@ -67,7 +67,7 @@ func (s *Safe) Ceremony(
 	var refusals error // to destroy a version; they don't hold up the other tasks
 	done := &Summary{}
 	report := wire.SafeReport{}
-	if report.Label, err = s.signLabel(ctx, seen, known); err != nil {
+	if report.Label, err = s.signLabel(ctx, known); err != nil {
 		return nil, err
 	}
 	said, busy, waited := time.Now(), time.Now(), false
@@ -199,7 +199,7 @@ func describeAwaited(task *wire.SafeTask, seen *wire.Cluster) string {
 	return describeAwaitedNodes(task, seen.WrappingKey)
 }
 
-// describeAwaitedNodes says which nodes have to do what. A node of an earlier release names none.
+// describeAwaitedNodes says which nodes have to do what.
 func describeAwaitedNodes(task *wire.SafeTask, key wire.WrappingKey) string {
 	who := "all nodes"
 	if len(task.Behind) > 0 {

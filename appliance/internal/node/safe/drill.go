@@ -139,8 +139,6 @@ func (s *Safe) ReportDrill(ctx context.Context, cluster *client.Client, d *Drill
 	case d.Files != nil && d.Files.Newest().Cluster != seen.ID, known != nil && known.ClusterID != seen.ID:
 		return fmt.Errorf("the nodes belong to the cluster %q, "+
 			"but the backup or the safe belongs to another one", seen.ID)
-	case seen.FeatureLevel < machine.LevelDrills || seen.Recovery == nil:
-		return fmt.Errorf("only a cluster with feature level %d records drills", machine.LevelDrills)
 	case unreadable == nil:
 		if err := s.Report(ctx, cluster, seen); err != nil {
 			return err

@@ -16,12 +16,8 @@ type ownModule struct {
 	tpmSerial string
 }
 
-// signLabel returns what the safe says about itself in a ceremony. It is nil below the feature level of labels: nodes of
-// release 1.7 refuse a report with a field that they don't know.
-func (s *Safe) signLabel(ctx context.Context, seen *wire.Cluster, known *TrustedRoster) (*wire.SafeLabel, error) {
-	if seen.FeatureLevel < machine.LevelModuleLabels {
-		return nil, nil
-	}
+// signLabel returns what the safe says about itself in a ceremony.
+func (s *Safe) signLabel(ctx context.Context, known *TrustedRoster) (*wire.SafeLabel, error) {
 	label := machine.NewSafeLabel(s.pool.Info())
 	label.EverInSoftware = label.EverInSoftware || known.EverInSoftware
 	signature, err := node.SignText(ctx, s.pool, label.Text(known.ClusterID))
@@ -99,7 +95,7 @@ func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
 		return second.KeepRoster(old)
 	}
 	if !isSigned {
-		s.Say("the status lists the second safe only if you copy again after this safe's first ceremony at feature level 7")
+		s.Say("the status lists the second safe only if you copy again after this safe's next ceremony")
 	} else if err := s.vouchFor(ctx, second, known); err != nil {
 		return err
 	}

@@ -24,11 +24,10 @@ type TrustedRoster struct {
 	Joined  []machine.KeyHolder `json:"joined,omitzero"` // since Version
 	Gone    []string            `json:"gone,omitzero"`   // nodes that a version was not for, though they had keys
 
-	// EverInSoftware says that the keys were copied to or from a safe in software. Release 1.7 refuses a file that has it.
+	// EverInSoftware says that the keys were copied to or from a safe in software.
 	EverInSoftware bool `json:"ever_in_software,omitzero"`
 
 	// Safes has what this safe and its copies have signed, and Changes the signed changes of the operators, oldest first.
-	// Release 1.8 refuses a file that has them.
 	Safes   []machine.SafeStatement `json:"safes,omitempty"`
 	Changes [][]byte                `json:"changes,omitempty"`
 }

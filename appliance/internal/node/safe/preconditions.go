@@ -29,8 +29,7 @@ func (s *Safe) CheckIsCurrent(ctx context.Context, cluster *client.Client, seen 
 	if err != nil {
 		return err
 	}
-	inUse := append([]uint32{seen.WrappingKey.Active}, seen.WrappingKey.InUse...) // earlier releases name only the first
-	if err := machine.CheckSafeIsCurrent(versions, inUse); err != nil {
+	if err := machine.CheckSafeIsCurrent(versions, seen.WrappingKey.InUse); err != nil {
 		return err
 	}
 	return s.Report(ctx, cluster, seen) // the same version can be a different key
@@ -97,19 +96,6 @@ func (s *Safe) TryOfficer(ctx context.Context) error {
 	return err
 }
 
-// findCheckedBackup returns a backup that a drill or a node has opened, or nil. Nodes of release 1.9 tell that only by
-// their verdict.
-func findCheckedBackup(seen *wire.Cluster) *wire.KnownBackup {
-	switch r := seen.Recovery; {
-	case r == nil:
-		return nil
-	case r.CheckedBackup == nil && r.Verdict == wire.VerdictProved && r.LastDrill != nil:
-		return &wire.KnownBackup{MadeAt: r.LastDrill.BackupMadeAt, Versions: seen.WrappingKey.InUse}
-	default:
-		return r.CheckedBackup
-	}
-}
-
 // canDestroy reports whether a retired version may go: a checked backup doesn't need it, or the keeper consents. An
 // operator's report of a backup isn't enough, because it may be false.
 func (s *Safe) canDestroy(ctx context.Context, cluster *client.Client, version uint32) (bool, error) {
@@ -123,14 +109,13 @@ func (s *Safe) canDestroy(ctx context.Context, cluster *client.Client, version u
 
 	why := "no backup has been checked that can be restored without it. Run `strongroom backup make FILE` and " +
 		"`strongroom backup verify --safe FOLDER FILE`, and then this command again"
-	switch r, checked := seen.Recovery, findCheckedBackup(seen); {
-	case r != nil && r.Backup != nil && r.LastDrill != nil && r.LastDrill.Problem != "":
+	switch r := seen.Recovery; {
+	case r == nil:
+	case r.Backup != nil && r.LastDrill != nil && r.LastDrill.Problem != "":
 		why = "the last drill has failed. Run this command again when one has passed"
-	case checked != nil && !slices.Contains(checked.Versions, version):
-		s.Say("the backup of %s doesn't need version %d", checked.MadeAt.Format(time.RFC3339), version)
+	case r.CheckedBackup != nil && !slices.Contains(r.CheckedBackup.Versions, version):
+		s.Say("the backup of %s doesn't need version %d", r.CheckedBackup.MadeAt.Format(time.RFC3339), version)
 		return true, nil
-	case seen.FeatureLevel < machine.LevelDrills:
-		why = "below feature level 7, the cluster doesn't know of backups that were made by hand"
 	}
 
 	s.Say("the safe keeps version %d of the wrapping key, because %s. With --lose-backups it destroys the version "+

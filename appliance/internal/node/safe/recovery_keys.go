@@ -55,7 +55,7 @@ func (s *Safe) PrepareRecoveryKeys(ctx context.Context) error {
 // ProvideRecoveryKeys lets nodes on the image make recovery keys that the open safe can give, also those that join later.
 // It asks for the passphrase only if such a node needs a key.
 func (s *Safe) ProvideRecoveryKeys(ctx context.Context, cluster *client.Client, seen *wire.Cluster) error {
-	if s.config.Module.Kind != config.TPM || seen.FeatureLevel < machine.LevelRecoveryKeys {
+	if s.config.Module.Kind != config.TPM {
 		return nil
 	}
 

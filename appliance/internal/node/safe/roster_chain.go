@@ -56,7 +56,7 @@ func (r *TrustedRoster) followChanges(changes [][]byte) error {
 }
 
 const unsignedWarning = "this safe hasn't signed who the operators are, so an edited " + RosterFile + " might not show. " +
-	"Its first ceremony at feature level 7 ends this warning"
+	"Its next ceremony ends this warning"
 
 // chooseRestoreRoster decides who signs the restore of a backup: the newest successor in the safe's file or in the
 // backup. known is nil if the file is lost; otherwise it is changed and returned.

@@ -172,12 +172,7 @@ func (s *Safe) ReadRoster() (*TrustedRoster, error) {
 
 // KeepRoster writes RosterFile.
 func (s *Safe) KeepRoster(r *TrustedRoster) error {
-	kept := *r
-	if len(kept.Safes) == 0 { // an earlier release can read the file until the safe has signed it
-		kept.Changes = nil
-	}
-
-	raw, err := wire.Marshal(kept)
+	raw, err := wire.Marshal(r)
 	if err != nil {
 		return err
 	}

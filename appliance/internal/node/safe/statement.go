@@ -84,12 +84,8 @@ func (s *Safe) SignRoster(ctx context.Context, right *machine.Roster) error {
 	return s.KeepRoster(known)
 }
 
-// signAndReport ends a ceremony. Below feature level 7 it does nothing, because earlier releases refuse a signed file.
+// signAndReport ends a ceremony.
 func (s *Safe) signAndReport(ctx context.Context, cluster *client.Client, seen *wire.Cluster) error {
-	if seen.FeatureLevel < machine.LevelDrills {
-		return nil
-	}
-
 	roster, err := api.Roster(&wire.Roster{Operators: seen.Operators, Approvals: seen.Approvals})
 	if err != nil {
 		return err
@@ -106,7 +102,7 @@ func (s *Safe) signAndReport(ctx context.Context, cluster *client.Client, seen *
 // Report gives the cluster the statements in the safe's file. If the safe is open, a node also compares its keys.
 func (s *Safe) Report(ctx context.Context, cluster *client.Client, seen *wire.Cluster) error {
 	known, err := s.ReadRoster()
-	if err != nil || seen.FeatureLevel < machine.LevelDrills {
+	if err != nil {
 		return err
 	}
 
