@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -69,13 +71,18 @@ func replayArchive(t *testing.T, archive, name string) {
 		t.Fatalf("unpacking %s: %v\n%s", name, err, out)
 	}
 
+	var signedSize int64
+	if strings.HasPrefix(name, "killed-") {
+		signedSize = readSignedSize(t, dir)
+	}
+
 	nodes := findPaths(t, dir, "*/data/cluster")
 	if len(nodes) == 0 {
 		t.Errorf("%s has no node", name)
 	}
 	for _, dataDir := range nodes {
 		node := filepath.Base(filepath.Join(dataDir, "../.."))
-		err := replayNode(t, dataDir)
+		err := replayNode(t, dataDir, signedSize)
 		if slices.Contains(archivesWithCutLog, name) {
 			if !errors.Is(err, errLogIsCut) {
 				t.Errorf("%s is in archivesWithCutLog, but the replay of node %s returns %v", name, node, err)
@@ -90,6 +97,24 @@ func replayArchive(t *testing.T, archive, name string) {
 	}
 }
 
+// readSignedSize returns the number of audit entries that the nodes in a folder had signed when they were killed.
+func readSignedSize(t *testing.T, dir string) int64 {
+	t.Helper()
+	raw, err := os.ReadFile(filepath.Join(dir, "left.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var kept struct{ Log int64 }
+	if err := json.Unmarshal(raw, &kept); err != nil {
+		t.Fatal(err)
+	}
+	if kept.Log == 0 {
+		t.Fatal("left.json lacks the size of the audit log")
+	}
+	return kept.Log
+}
+
 func findPaths(t *testing.T, dir, pattern string) []string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -102,7 +127,8 @@ func findPaths(t *testing.T, dir, pattern string) []string {
 var errLogIsCut = errors.New("the Raft log lacks its first entry")
 
 // replayNode applies a node's Raft log to an empty state, and compares the result with the node's own state.
-func replayNode(t *testing.T, dataDir string) error {
+// signedSize is 0, unless the node was killed.
+func replayNode(t *testing.T, dataDir string, signedSize int64) error {
 	recorded := openReplayState(t, dataDir)
 	log, err := openRaftLog(recorded.cfg)
 	if err != nil {
@@ -122,7 +148,41 @@ func replayNode(t *testing.T, dataDir string) error {
 	if err := replayEntries(log, replayed, recorded); err != nil {
 		return err
 	}
-	return compareLedgers(replayed, recorded)
+	if err := compareLedgers(replayed, recorded); err != nil {
+		return err
+	}
+
+	if signedSize > 0 {
+		return replayUnappliedEntries(log, replayed, signedSize)
+	}
+	return nil
+}
+
+// replayUnappliedEntries applies the rest of the log of a node that was killed. The members have signed their
+// audit tree and their hash of effects in it. The machine publishes such a checkpoint only if it has the same ones.
+func replayUnappliedEntries(log logStore, state *fsm, signedSize int64) error {
+	if state.ledger.nextIndex() >= signedSize {
+		return errors.New("the state on disk lacks no committed entry, so the archive shows nothing about a crash")
+	}
+
+	last, err := log.LastIndex()
+	if err != nil {
+		return err
+	}
+	for index := state.applied.index + 1; index <= last; index++ {
+		if err := replayEntry(log, state, index); err != nil {
+			return fmt.Errorf("Raft entry %d: %w", index, err)
+		}
+	}
+
+	checkpoint, err := machine.State{Reader: &stateReader{src: state.st.db}}.Checkpoint(state.ledger.name)
+	if err != nil {
+		return err
+	}
+	if checkpoint.Size < signedSize {
+		return fmt.Errorf("the replay matches the members' signatures up to audit entry %d, want %d", checkpoint.Size, signedSize)
+	}
+	return nil
 }
 
 // openReplayState opens the state in a data directory until the test ends. It creates one if there is none.

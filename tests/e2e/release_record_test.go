@@ -20,25 +20,21 @@ var record = flag.String("record", os.Getenv(recordVariable), "write the fixture
 
 const phoneNumber = "+41791234567"
 
-// recordRelease writes the fixture that -record names. It steps the clock, so it must run under rig.RunAt.
+// recordRelease writes the fixture that -record names, and its log. It steps the clock, so it must run under rig.RunAt.
 func recordRelease(t *testing.T) {
 	rig.AdvanceClock(t, -clockError) // so that recordClockCorrection ends at the true time
 	dir := t.TempDir()
 	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
+	allowCut := keepRaftLog(t, dir)
 	recordRestore(t, dir)
 	recordContinued(t, dir)
 	k := enrolEverything(t, r)
 	admitLastingClient(t, r)
 
+	deleteWebhooks(t, r,
+		k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant, k.Level9.Enforcing)
+
 	ctx := rig.Deadline(t, 3*rig.Patience)
-	tenants := []string{
-		k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant, k.Level9.Enforcing,
-	}
-	for _, tenant := range tenants {
-		for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
-			rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, tenant, destination)))
-		}
-	}
 	log, err := r.Auditor(t).GetLog(ctx)
 	rig.Check(t, err)
 	rig.Write(t, filepath.Join(dir, policyFile), log.Policy)
@@ -59,7 +55,11 @@ func recordRelease(t *testing.T) {
 	raw, err := json.Marshal(k)
 	rig.Check(t, err)
 	rig.Write(t, filepath.Join(dir, keptFile), string(raw))
+	rig.Check(t, r.Close())
+	allowCut()
 	r.Pack(t, "testdata/release-"+*record+".tar.gz")
+
+	recordLog(t)
 }
 
 // enrolEverything makes accounts with every kind of credential, and uses a code.
@@ -71,6 +71,19 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	clock := recordClockCorrection(t, x.Person())
 	level6 := enrolLevel6(t, x) // early, because its rotation would end the trust in a browser
 	p, older, backup, keysOnly := x.Person(), x.Person(), x.Person(), x.Person()
+	k := enrolBasicCredentials(t, p, older)
+
+	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
+	k.Level7, k.Level8 = enrolLevel7(t, x, older), enrolLevel8(t, x, clock)
+	k.Level9 = enrolLevel9(t, r, k.Level5)
+
+	k.Credentials = listCredentials(p, older, keysOnly)
+	return k
+}
+
+// enrolBasicCredentials gives two accounts the credentials that every release has, and uses a code.
+func enrolBasicCredentials(t *testing.T, p, older rig.Person) kept {
+	t.Helper()
 	phone := p.Device()
 	p.Phone(phoneNumber)
 	key, err := phone.Key.MarshalPrivate()
@@ -94,17 +107,28 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	older.Enter(0, code)
 	k.RecoveryKey = older.Add(0, wire.NewCredential{RecoveryKey: true}).Issued.RecoveryKey.Reveal()
 	mustAccept(t, older.Verify(0, wire.Verification{RecoveryKey: secret(k.RecoveryKey)}))
+	return k
+}
 
-	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
-	k.Level7, k.Level8 = enrolLevel7(t, x, older), enrolLevel8(t, x, clock)
-	k.Level9 = enrolLevel9(t, r, k.Level5)
-
-	k.Credentials = map[string][]wire.Credential{}
-	for _, person := range []rig.Person{p, older, keysOnly} {
+// listCredentials returns what checkLists compares, by account.
+func listCredentials(people ...rig.Person) map[string][]wire.Credential {
+	credentials := map[string][]wire.Credential{}
+	for _, person := range people {
 		for _, c := range person.Read(0).Credentials {
-			k.Credentials[person.Account] = append(k.Credentials[person.Account],
+			credentials[person.Account] = append(credentials[person.Account],
 				wire.Credential{ID: c.ID, Kind: c.Kind, Name: c.Name, State: c.State, AddedAt: c.AddedAt})
 		}
 	}
-	return k
+	return credentials
+}
+
+// deleteWebhooks deletes the webhooks of tenants, because other programs will have their ports.
+func deleteWebhooks(t *testing.T, r *rig.Rack, tenants ...string) {
+	t.Helper()
+	ctx := rig.Deadline(t, 3*rig.Patience)
+	for _, tenant := range tenants {
+		for _, destination := range []string{"frontend", "gateway"} {
+			rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, tenant, destination)))
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -31,7 +32,7 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// fixtures pins each archive in testdata, with the feature level of its data. A release adds a line, and no line ever changes.
+// fixtures pins each archive of one stopped node, with the feature level of its data. A release adds a line, and no line ever changes.
 var fixtures = map[string]struct {
 	level  int // 0: before feature levels; olddata_test.go opens that one
 	sha256 string
@@ -65,15 +66,25 @@ var recordedAt = map[string]string{
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {
-	archives, err := filepath.Glob("testdata/*.tar.gz")
-	if err != nil || len(archives) != len(fixtures) {
-		t.Errorf("testdata has %d archives, and fixtures pins %d: %v", len(archives), len(fixtures), err)
+	pinned := maps.Clone(recordedLogs)
+	for name, fixture := range fixtures {
+		pinned[name] = fixture.sha256
 	}
-	for name, want := range fixtures {
+	for name, rack := range killedRacks {
+		pinned[name] = rack.sha256
+	}
+
+	archives, err := filepath.Glob("testdata/*.tar.gz")
+	rig.Check(t, err)
+	if len(archives) != len(pinned) {
+		t.Errorf("testdata has %d archives, and %d are pinned", len(archives), len(pinned))
+	}
+
+	for name, want := range pinned {
 		raw, err := os.ReadFile(filepath.Join("testdata", name))
 		rig.Check(t, err)
-		if got := fmt.Sprintf("%x", sha256.Sum256(raw)); got != want.sha256 {
-			t.Errorf("%s has the hash %s, want %s. A fixture never changes: restore it from git", name, got, want.sha256)
+		if got := fmt.Sprintf("%x", sha256.Sum256(raw)); got != want {
+			t.Errorf("%s has the hash %s, want %s. A fixture never changes: restore it from git", name, got, want)
 		}
 	}
 }
@@ -145,6 +156,14 @@ func checkRelease(t *testing.T, name string) {
 		o.checkCodes()
 		return
 	}
+	o.checkData()
+	o.checkExport()
+	o.checkBackup()
+	o.checkRestoredRack()
+}
+
+// checkData uses everything that enrolEverything has made.
+func (o *oldCluster) checkData() {
 	o.checkLists()
 	o.checkLevel7()
 	o.checkCodes()
@@ -154,9 +173,6 @@ func checkRelease(t *testing.T, name string) {
 	o.checkLevel6()
 	o.checkLevel8()
 	o.checkLevel9()
-	o.checkExport()
-	o.checkBackup()
-	o.checkRestoredRack()
 }
 
 // oldCluster is the fixture of a release, run by today's program.
@@ -173,8 +189,14 @@ type oldCluster struct {
 
 func openRelease(t *testing.T, dir string) *oldCluster {
 	t.Helper()
-	o := &oldCluster{t: t, ctx: rig.Deadline(t, 5*rig.Patience), messages: make(chan wire.Message, 100)}
-	raw, err := os.ReadFile(filepath.Join(dir, keptFile))
+	return connectToRelease(t, rig.Open(t, firmwaresim.Config{Dir: dir}))
+}
+
+// connectToRelease gives the running rack of a fixture a front-end and its webhooks.
+func connectToRelease(t *testing.T, r *rig.Rack) *oldCluster {
+	t.Helper()
+	o := &oldCluster{t: t, ctx: rig.Deadline(t, 5*rig.Patience), rack: r, messages: make(chan wire.Message, 100)}
+	raw, err := os.ReadFile(o.file(keptFile))
 	rig.Check(t, err)
 	rig.Check(t, json.Unmarshal(raw, &o.kept))
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -184,7 +206,6 @@ func openRelease(t *testing.T, dir string) *oldCluster {
 		}
 	}))
 	t.Cleanup(receiver.Close)
-	o.rack = rig.Open(t, firmwaresim.Config{Dir: dir})
 	hook := wire.Webhook{URL: receiver.URL, Secret: secret("whsec_" + base64.StdEncoding.EncodeToString([]byte(rand.Text())))}
 	for _, destination := range []string{"frontend", "gateway"} {
 		rig.Check(t, o.rack.Approved(o.ctx)(o.rack.Operator.PutWebhook(o.ctx, o.Tenant, destination, hook)))

@@ -32,7 +32,7 @@ func PackFolder(t testing.TB, dir, archive string) {
 	ReplaceInSettings(t, dir, folderPlaceholder, dir)
 }
 
-// writeArchive never overwrites a file. It leaves out the node's own log, which has paths of this machine, and the keys
+// writeArchive never overwrites a file. It leaves out the nodes' own logs, which have paths of this machine, and the keys
 // of clients, which expire.
 func writeArchive(dir, archive string) error {
 	f, err := os.OpenFile(archive, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
@@ -40,7 +40,7 @@ func writeArchive(dir, archive string) error {
 		return err
 	}
 
-	tar := exec.Command("tar", "-cz", "--owner=0", "--group=0", "--numeric-owner", "--exclude=./n1/log",
+	tar := exec.Command("tar", "-cz", "--owner=0", "--group=0", "--numeric-owner", "--exclude=./n[1-9]/log",
 		"--exclude=./credentials/frontend", "--exclude=./credentials/auditor-*", "-C", dir, ".")
 	tar.Stdout, tar.Stderr = f, os.Stderr
 	return errors.Join(tar.Run(), f.Close())
@@ -49,11 +49,7 @@ func writeArchive(dir, archive string) error {
 // Unpack puts the rack of an archive into a new folder, and gives it free ports.
 func Unpack(t testing.TB, archive string) (dir string) {
 	t.Helper()
-	inputs.AddFiles(archive)
-	dir = t.TempDir()
-	if out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
-		t.Fatalf("unpacking: %v\n%s", err, out)
-	}
+	dir = extractArchive(t, archive)
 
 	rack, err := os.ReadFile(filepath.Join(dir, "rack.json"))
 	Check(t, err)
@@ -65,6 +61,24 @@ func Unpack(t testing.TB, archive string) (dir string) {
 	}
 
 	ReplaceInSettings(t, dir, pairs...)
+	return dir
+}
+
+// UnpackWithPorts is Unpack for a test under RunInOwnNetwork. The rack keeps its ports, so several nodes find each other.
+func UnpackWithPorts(t testing.TB, archive string) (dir string) {
+	t.Helper()
+	dir = extractArchive(t, archive)
+	ReplaceInSettings(t, dir, folderPlaceholder, dir)
+	return dir
+}
+
+func extractArchive(t testing.TB, archive string) (dir string) {
+	t.Helper()
+	inputs.AddFiles(archive)
+	dir = t.TempDir()
+	if out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpacking: %v\n%s", err, out)
+	}
 	return dir
 }
 

@@ -115,6 +115,11 @@ func up(ctx context.Context, r *firmwaresim.Rack) (*Rack, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
+	return connectOperator(r)
+}
+
+// connectOperator gives a rack the clients of its operator, or takes it down.
+func connectOperator(r *firmwaresim.Rack) (_ *Rack, err error) {
 	up := &Rack{Rack: r}
 	for _, c := range r.Chassis {
 		operator, err := up.Client(r.Operator(), c)
@@ -162,6 +167,23 @@ func Open(t testing.TB, c firmwaresim.Config) *Rack {
 	t.Cleanup(func() { Check(t, r.Close()) })
 
 	r.awaitAgreement(t)
+	return r
+}
+
+// Restart powers on some nodes of the rack in a folder until the test ends, and waits until they are ready. It does
+// nothing else to the cluster, as after a power cut. The result lacks the other nodes, which are still members.
+func Restart(t testing.TB, dir string, nodes []string) *Rack {
+	t.Helper()
+	found, err := firmwaresim.Open(firmwaresim.Config{Dir: dir, Binary: Binary(t)})
+	Check(t, err)
+	isDead := func(c *firmwaresim.Chassis) bool { return !slices.Contains(nodes, c.ID()) }
+	found.Chassis = slices.DeleteFunc(found.Chassis, isDead)
+
+	r, err := connectOperator(found)
+	Check(t, err)
+	t.Cleanup(func() { Check(t, r.Close()) })
+
+	r.Heal(t)
 	return r
 }
 
