@@ -16,7 +16,7 @@ import (
 
 func TestEachAdmissionHasOneRow(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	app, backupCodes := s.EnrolApp(s.InviteWithID("ann"))
 	s.SignInWithCode("ann", app.NextCode()).AddPhone(site.AnnsNumber)
 	key, _ := s.EnrolPasskey(s.InviteWithID("bob"))
@@ -77,7 +77,7 @@ func TestEachAdmissionHasOneRow(t *testing.T) {
 
 func TestEachAnswerOfADeviceHasOneRow(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	phone := s.InviteOwnApp("ann", true)
 	w := s.WatchRows()
 	w.NameCredentials("ann")
@@ -104,7 +104,7 @@ func TestEachAnswerOfADeviceHasOneRow(t *testing.T) {
 
 func TestEachCodeRefusedForLackOfAPasskeyHasOneRow(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	app, backupCodes := s.EnrolApp(s.InviteWithID("ann"))
 	first, second := s.OpenChat("ann"), s.OpenChat("ann")
 	first.EnterCode(app.ComputeCode(1))
@@ -125,7 +125,7 @@ func TestEachCodeRefusedForLackOfAPasskeyHasOneRow(t *testing.T) {
 
 func TestRuleAgainstCodesIsNamedForAnAccountWithOnlyAPasskey(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	s.EnrolPasskey(s.InviteWithID("bob"))
 	w := s.WatchRows()
 	s.SetRules(wire.Rule{Name: "keys", Applications: []string{"login"}, Methods: []string{wire.MethodPasskey}})
@@ -136,7 +136,7 @@ func TestRuleAgainstCodesIsNamedForAnAccountWithOnlyAPasskey(t *testing.T) {
 
 func TestEachRefusalOfAConnectorHasOneRow(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	askLemonLDAP := s.StartLemonLDAP(s.LDAPTable())
 	w := s.WatchRows()
@@ -205,7 +205,7 @@ func TestEachRefusalOfAConnectorHasOneRow(t *testing.T) {
 
 func TestCountedAttemptsReachTheLogWithTheirReason(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	s.EnrolApp(s.InviteWithID("ann"))
 	s.EnrolApp(s.InviteWithID("bob"))
 	guess := func(name string, code int) string {

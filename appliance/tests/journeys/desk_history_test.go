@@ -47,7 +47,7 @@ func TestDeskKeepsADenialAtTheTopForAWeek(t *testing.T) {
 
 func TestDeskAdvisesOnWhatHasHappened(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	hal := s.OpenDesk()
 
@@ -73,7 +73,7 @@ func TestDeskAdvisesOnWhatHasHappened(t *testing.T) {
 
 func TestDeskWarnsOfWhatMakesAPassUseless(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	s.EnrolApp(s.InviteWithID("ann"))
 	hal := s.OpenDesk()
 	expectWarnings := func(act, want string) {
@@ -143,7 +143,7 @@ func TestDeskSaysThatASuspendedAccountCannotUseItsLink(t *testing.T) {
 
 func TestDeskAgreesWithOpenLDAPOnAnExpiredPassword(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithNamedClients(t, 0)
+	s := site.StartWithNamedClients(t)
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
 	hal := s.OpenDesk()
 	expect := func(getsIn bool, tone, text string) {

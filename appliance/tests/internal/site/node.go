@@ -9,11 +9,9 @@ import (
 	"encoding/pem"
 	"io"
 	"log"
-	"maps"
 	"math/big"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -47,32 +45,18 @@ type ServedNode struct {
 	Authority        *x509.Certificate
 	Address          string   // for the test's own clients
 	ConnectorAddress string   // for connectors; see Clock.convertRequestTimes
-	RaiseLevel       func()   // nil at the newest level
 	FalsePaths       sync.Map // for a path that connectors ask for, the one that a lying node answers
 
 	Admit func(identity string) client.Folder // takes the place of the authority if the node is in a rack
-
-	UnknownField atomic.Value // the name of a field that connectors can't send, as to a node of an earlier release
 }
 
 func StartNode(t testing.TB, c *Clock) *ServedNode {
 	t.Helper()
-	return startNodeAtLevel(t, c, 0)
-}
-
-// startNodeAtLevel takes 0 for the newest feature level.
-func startNodeAtLevel(t testing.TB, c *Clock, level uint32) *ServedNode {
-	t.Helper()
 	n := &ServedNode{T: t}
-	configure := func(config *node.Config) {
+	n.Node = nodetest.New(t, func(config *node.Config) {
 		config.Now = c.Now
 		config.Body = api.NoticeBody
-	}
-	if level == 0 {
-		n.Node = nodetest.New(t, configure)
-	} else {
-		n.Node, n.RaiseLevel = nodetest.NewHeldAtLevel(t, level, configure)
-	}
+	})
 	block, _ := pem.Decode(n.Identity.Authority)
 	var err error
 	n.Authority, err = x509.ParseCertificate(block.Bytes)
@@ -90,7 +74,7 @@ func startNodeAtLevel(t testing.TB, c *Clock, level uint32) *ServedNode {
 		if path, isFalse := n.FalsePaths.Load(r.URL.Path); isFalse {
 			r.URL.Path = path.(string)
 		}
-		c.convertRequestTimes(n.refuseUnknownField(handler)).ServeHTTP(w, r)
+		c.convertRequestTimes(handler).ServeHTTP(w, r)
 	}))
 	return n
 }
@@ -111,27 +95,6 @@ func (n *ServedNode) ServeOneRequestAtATime() (address string, refusals *atomic.
 		}
 	}))
 	return address, refusals
-}
-
-// refuseUnknownField misspells UnknownField on the way in, and corrects it on the way out. So the refusal is the API's own.
-func (n *ServedNode) refuseUnknownField(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name, isSet := n.UnknownField.Load().(string)
-		if !isSet || r.Method != http.MethodPost {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		misspelt := "x" + name[1:]
-		body, _ := io.ReadAll(r.Body) // it is in memory
-		r.Body = io.NopCloser(strings.NewReader(strings.ReplaceAll(string(body), name, misspelt)))
-		answer := httptest.NewRecorder()
-		next.ServeHTTP(answer, r)
-
-		maps.Copy(w.Header(), answer.Header())
-		w.WriteHeader(answer.Code)
-		_, _ = io.WriteString(w, strings.ReplaceAll(answer.Body.String(), misspelt, name))
-	})
 }
 
 func (n *ServedNode) serveAPI(handler http.Handler) (address string) {

@@ -64,8 +64,7 @@ func (w *RowWatcher) describeRow(r audit.SignInRow) string {
 	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")
 }
 
-// ExpectNewRows also checks that the newest feature level gives each row without the entries before it, and that
-// the help desk shows the rows.
+// ExpectNewRows also checks that each row follows from its entry alone, and that the help desk shows the rows.
 func (w *RowWatcher) ExpectNewRows(want ...string) {
 	w.T.Helper()
 	var got []string
@@ -73,7 +72,7 @@ func (w *RowWatcher) ExpectNewRows(want ...string) {
 	for _, row := range all[w.Seen:] {
 		got = append(got, w.describeRow(row))
 		alone := audit.ListSignInRows([]*audit.Entry{row.Entry})
-		if w.Config.Level == 0 && row.Reason != audit.ReasonNotMe && !slices.Equal(alone, []audit.SignInRow{row}) {
+		if row.Reason != audit.ReasonNotMe && !slices.Equal(alone, []audit.SignInRow{row}) {
 			w.T.Errorf("the entry of %+v alone gives %+v", row, alone)
 		}
 	}

@@ -43,7 +43,6 @@ type Config struct {
 
 	PortalTables func(*rig.Directory) string // more tables for it
 	KeyTables    string                      // [oidc] with a module; empty: the key is in a file
-	Level        uint32                      // at which the node stays until RaiseLevel; 0: the newest
 }
 
 // Site is a company's installation: a node with one managed tenant, a directory, and all connectors that face people.
@@ -84,7 +83,7 @@ func Start(t testing.TB, config Config) *Site {
 	} else {
 		s.Directory = rig.StartDirectory(t, config.People...)
 	}
-	s.Node = startNodeAtLevel(t, s.Clock, config.Level)
+	s.Node = StartNode(t, s.Clock)
 	s.Operator = s.Node.NewClient("operator/olga")
 	s.Frontend = s.Node.NewClient("tenant/" + Tenant + "/frontend/test")
 
@@ -113,7 +112,7 @@ func (s *Site) createTenant() {
 	s.Policy = wire.Policy{
 		Managed:             true,
 		Officers:            []string{s.addOfficer("otto"), s.addOfficer("omar")},
-		EnforceStepUps:      s.Config.Level == 0, // as for a new company
+		EnforceStepUps:      true, // as for a new company
 		AllowReveal:         true,
 		AllowAppPasswords:   true,
 		PasskeyRPID:         RelyingParty,

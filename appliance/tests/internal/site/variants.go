@@ -47,9 +47,9 @@ func AllowRecovery(p *wire.Policy) {
 }
 
 // StartWithNamedClients has the clients Chat, Payroll and Console. Only bob may use the last one.
-func StartWithNamedClients(t *testing.T, level uint32) *Site {
+func StartWithNamedClients(t *testing.T) *Site {
 	return Start(t, Config{
-		Company: true, Level: level, People: []string{"ann", "bob", "cara"},
+		Company: true, People: []string{"ann", "bob", "cara"},
 		Policy: func(p *wire.Policy) { p.FoldNames = true },
 		PortalTables: func(d *rig.Directory) string {
 			group := d.AddGroup("Few", "bob")
