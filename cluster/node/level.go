@@ -19,7 +19,7 @@ const leaderRaisePatience = 5 * time.Second
 type levelState struct {
 	hasReachedFloor atomic.Bool // the level never falls, so it needs no second look
 
-	// The other fields are of maintainLevel's goroutine alone.
+	// The other fields are of MaintainLevel's goroutine alone.
 	persisted         machine.Level // in Memory
 	isWaitLogged      bool
 	raisePendingSince time.Time // zero: the level can't rise
@@ -95,8 +95,9 @@ func (n *Node) AtLevel(level uint32) bool {
 	return err == nil && reached.Number >= level
 }
 
-// maintainLevel notes the state's feature level on this node's disk, and raises it when the members allow that.
-func (n *Node) maintainLevel(ctx context.Context) error {
+// MaintainLevel notes the state's feature level on this node's disk, and raises it when the members allow that.
+// Run repeats it. Call it only before that, if a command has to be proposed first.
+func (n *Node) MaintainLevel(ctx context.Context) error {
 	members, err := View(n, machine.State.Members)
 	if err != nil {
 		return err
@@ -170,8 +171,11 @@ func (n *Node) raiseLevel(ctx context.Context, current uint32, members []machine
 	if err != nil {
 		return err
 	}
-	_, err = n.Engine.Propose(ctx, raise)
-	return translateEngineError(err)
+	committed, err := n.Engine.Propose(ctx, raise)
+	if err != nil {
+		return translateEngineError(err)
+	}
+	return translateEngineError(n.Engine.WaitApplied(ctx, committed.Position))
 }
 
 // findReachableLevel returns the highest feature level that the members allow, or 0 if that is below the floor.

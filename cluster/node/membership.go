@@ -54,7 +54,7 @@ func (n *Node) listStartTasks() []Task {
 		{Name: "installing the cluster's keys", Run: n.installClusterKeys},
 		{Name: "checking the log's files", Run: n.recordLogHealth},
 		{Name: "comparing the nodes' logs", Run: n.detectLogFork},
-		{Name: "updating the feature level", Run: n.maintainLevel},
+		{Name: "updating the feature level", Run: n.MaintainLevel},
 	}
 }
 

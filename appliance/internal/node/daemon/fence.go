@@ -237,6 +237,14 @@ func (s *service) stopFormerMembers(ctx context.Context, n *Node) error {
 		return ctx.Err()
 	}
 
+	// The backup may be from below the floor, where a node proposes nothing else before it has raised the level.
+	if err := n.node.Sync(ctx); err != nil { // waits for the election
+		return err
+	}
+	if err := n.node.MaintainLevel(ctx); err != nil {
+		return err
+	}
+
 	_, position, err := n.node.ProposeCluster(ctx, machine.Command{StopFormer: &machine.StopFormer{Signature: signature}})
 	if err != nil {
 		return err
