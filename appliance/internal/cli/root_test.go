@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,9 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+// removedCommands may be named in the changelog, which says what to use instead.
+var removedCommands = []string{"connect setup", "radius"}
+
 // TestDocumentedCommands checks that the commands in the documents exist, with their flags and arguments.
 func TestDocumentedCommands(t *testing.T) {
 	var documents []string
@@ -67,6 +71,10 @@ func TestDocumentedCommands(t *testing.T) {
 			}
 		}
 		for _, inline := range regexp.MustCompile("`strongroom ([^`]*)`").FindAllStringSubmatch(string(text), -1) {
+			if filepath.Base(name) == "CHANGELOG.md" && slices.Contains(removedCommands, inline[1]) {
+				continue
+			}
+
 			c, args, err := newRootCommand(&term.Terminal{}, "").Find(words(inline[1]))
 			if err == nil {
 				err = c.ParseFlags(args)
