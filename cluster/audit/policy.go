@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/mod/sumdb/note"
 )
@@ -66,6 +67,9 @@ func ParsePolicy(b []byte) (*Policy, error) {
 		f := splitPolicyLine(line)
 		if len(f) == 0 || strings.HasPrefix(f[0], "#") {
 			continue
+		}
+		if !utf8.ValidString(line) {
+			return fail("it is not valid UTF-8; save the file as UTF-8")
 		}
 		known := func(name string) bool {
 			_, w := p.witnesses[name]

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // extendCommand is a command that proposes to reopen or extend clients.
@@ -103,13 +105,16 @@ func (e *extendCommand) proposeExtension(q request) (any, error) {
 // selectClients returns the clients that the arguments, the file and the flag name, each once.
 func (e *extendCommand) selectClients(names []string, known []wire.Client) (chosen []wire.Client, err error) {
 	if e.file != "" {
-		text, err := textfile.ReadPublic(e.file, textfile.Small)
+		content, err := textfile.ReadPublic(e.file, textfile.Small)
 		if err != nil {
 			return nil, fmt.Errorf("reading the list of clients: %w", err)
 		}
 		var listed []string
-		for line := range strings.Lines(string(text)) {
+		for i, line := range strings.Split(string(content), "\n") {
 			line, _, _ = strings.Cut(line, "#")
+			if !utf8.ValidString(line) {
+				return nil, term.WithExit(term.ExitRefused, fmt.Errorf("%s: line %d %w", e.file, i+1, text.ErrNotUTF8))
+			}
 			listed = append(listed, strings.Fields(line)...)
 		}
 		if i := slices.IndexFunc(listed, func(word string) bool { return !strings.HasPrefix(word, "spiffe://") }); i >= 0 {

@@ -107,7 +107,7 @@ there. A failure is only a warning, because a node starts without its backups.`,
 			cfg.Backup.To = "" // otherwise, CheckService would hang there
 		}
 
-		err = errors.Join(err, checkListeners(cfg), storeErr)
+		err = errors.Join(err, checkListeners(cfg), cfg.CheckSecretEncodings(), storeErr)
 		if withoutModule {
 			warnUnlessEmpty(t, backupWarning, cfg.PINWarning())
 			return nil, err

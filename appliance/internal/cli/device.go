@@ -17,6 +17,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/hsm/otp/text"
 )
 
 func newDeviceCommand(o *connection) *cobra.Command {
@@ -56,6 +57,10 @@ func readDeviceFile(path string) (*deviceFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the device: %w", err)
 	}
+	if err := text.CheckUTF8(raw); err != nil {
+		return nil, fmt.Errorf("reading the device: %s: %w", path, err)
+	}
+
 	d := &deviceFile{}
 	if json.Unmarshal(raw, d) == nil {
 		d.key, err = device.ParseKey(d.Key)

@@ -61,7 +61,7 @@ func TestOfficersKeyIsReadAsItWasSaved(t *testing.T) {
 	key := strings.Fields(runShell(t, "ssh-keygen -q -t ed25519 -N '' -f key; cat key.pub"))
 	want := []string{"olga " + key[0] + " " + key[1]}
 	putty := `ssh-keygen -e -f key.pub | sed 's/$/\r/'` // its comment has a comma
-	for _, save := range []string{putty, putty + " | iconv -t UTF-16 | tr -d '\\0'", `printf '\xef\xbb\xbf'; cat key.pub`} {
+	for _, save := range []string{putty, `sed 's/$/ J\xfcrgen/' key.pub`} {
 		p := wire.Policy{OfficerApprovals: 1}
 		if err := applyPolicySettings(&p, []string{"officers=olga " + runShell(t, save)}); err != nil {
 			t.Fatal(err)
@@ -69,10 +69,22 @@ func TestOfficersKeyIsReadAsItWasSaved(t *testing.T) {
 		if got, err := api.Policy(&p); err != nil || !slices.Equal(got.Officers, want) {
 			t.Errorf("%s: %q, %v", save, p.Officers, err)
 		}
+		if _, err := wire.Marshal(p); err != nil {
+			t.Errorf("%s can't be sent: %v", save, err)
+		}
 	}
 	p, err := policyfile.Parse([]byte("officers = ['''olga "+runShell(t, putty)+"''']"), wire.Policy{})
 	if err != nil || len(p.Officers) != 1 || strings.TrimSpace(p.Officers[0]) != want[0] {
 		t.Errorf("in a file: %q, %v", p.Officers, err)
+	}
+}
+
+func TestOfficersEntryInAnotherEncodingIsRefused(t *testing.T) {
+	for _, entry := range []string{"olga \xff\xfessh-ed25519 AAAA", "olga account=j\xfcrgen ssh-ed25519 AAAA"} {
+		err := applyPolicySettings(&wire.Policy{}, []string{"officers=" + entry})
+		if err == nil || !strings.Contains(err.Error(), "entry 1 is not valid UTF-8") {
+			t.Errorf("%q: %v", entry, err)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,7 @@ import (
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/hsm/otp/text"
 )
 
 func newNodeCommand(o *connection) *cobra.Command {
@@ -100,6 +102,9 @@ With a pairing code, it warns if the new node's backup place or api.names don't 
 func readJoinFile(q request) (*provision.Candidate, error) {
 	var r wire.JoinRequest
 	raw, err := textfile.ReadPublic(q.args[0], textfile.Small)
+	if err == nil && !utf8.Valid(raw) {
+		err = fmt.Errorf("%s: %w", q.args[0], text.CheckUTF8(raw))
+	}
 	if err == nil && wire.UnmarshalStrict(raw, &r) != nil {
 		err = fmt.Errorf("%s is not a request to join, or is from a later release; "+
 			"copy the whole file from the new node again", q.args[0])

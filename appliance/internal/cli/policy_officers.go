@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 var (
@@ -32,6 +33,18 @@ func splitOfficers(value string) (entries []string, _ error) {
 		default:
 			entries = append(entries, part)
 		}
+	}
+	return repairKeyComments(entries)
+}
+
+// repairKeyComments puts "?" for what isn't valid UTF-8 in the comments of keys, because a request must be UTF-8. Before
+// an entry's first key, such a byte is an error.
+func repairKeyComments(entries []string) ([]string, error) {
+	for i, entry := range entries {
+		if beforeKey, _, _ := strings.Cut(entry, " AAAA"); !utf8.ValidString(beforeKey) {
+			return nil, fmt.Errorf("entry %d is not valid UTF-8; save the key's file as UTF-8, without a byte-order mark", i+1)
+		}
+		entries[i] = strings.ToValidUTF8(entry, "?")
 	}
 	return entries, nil
 }

@@ -38,7 +38,8 @@ func newProposalCommand(o *connection) *cobra.Command {
 			if err != nil {
 				return nil, fmt.Errorf("reading the signature: %w", err)
 			}
-			return q.DecideProposal(q.ctx, q.args[0], wire.Ballot{Approve: true, Signature: string(made)})
+			armoured := strings.ToValidUTF8(string(made), "?") // a mail program may have put text around it
+			return q.DecideProposal(q.ctx, q.args[0], wire.Ballot{Approve: true, Signature: armoured})
 		})
 	approve.Flags().StringVar(&signature, "signature", "", "File with a signature from ssh-keygen -Y sign")
 	return o.addConnectionFlags(newCommandGroup("proposal", "List, approve and reject proposals", `

@@ -243,7 +243,10 @@ func ReadClaimedHead(path string) (audit.SignedHead, error) {
 // openSavedCheckpoint opens a checkpoint as a person has saved it. It quotes nothing of another file, which may be a secret.
 func openSavedCheckpoint(file []byte, p *audit.Policy, mustBeSigned bool) (h audit.SignedHead, _ error) {
 	checkpoint, err := text.Decode(file)
-	if err != nil || !bytes.Contains(checkpoint, []byte("\n\n— ")) {
+	if err != nil {
+		return audit.SignedHead{}, fmt.Errorf("%w: the file is not an export, and as a checkpoint, %w", audit.ErrCheckpoint, err)
+	}
+	if !bytes.Contains(checkpoint, []byte("\n\n— ")) {
 		return audit.SignedHead{}, fmt.Errorf("%w: the file has no checkpoint with signatures, "+
 			"and is not an export", audit.ErrCheckpoint)
 	}

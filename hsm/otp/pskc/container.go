@@ -12,12 +12,11 @@ import (
 
 // containerReader reads one KeyContainer.
 type containerReader struct {
-	x     *xmlReader
-	o     Options
-	keys  decryptor
-	rows  int
-	info  Info
-	notes []string // about the whole file, for the first record
+	x    *xmlReader
+	o    Options
+	keys decryptor
+	rows int
+	info Info
 
 	stateNoted bool // a record says that privacyIDEA exports no state
 }
@@ -165,8 +164,7 @@ func (f *containerReader) readChild(start xml.StartElement, yield func(otp.Recor
 	if f.rows++; f.rows > MaxKeys {
 		return fileError("it has more than the limit of %d keys; split it", MaxKeys)
 	}
-	r := otp.Record{Row: f.rows, Line: line, Notes: f.notes}
-	f.notes = nil
+	r := otp.Record{Row: f.rows, Line: line}
 	if err := f.parseKeyPackage(n, &r); err != nil {
 		r.Destroy()
 		return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"strongroom.internal/hsm/otp"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // parseKeyPackage fills in a record from a KeyPackage element. A problem with this token goes into the record. A
@@ -26,6 +27,12 @@ func (f *containerReader) parseKeyPackage(n *node, r *otp.Record) error {
 	}
 	r.URI.Account = r.Serial
 	r.URI.Account = cmp.Or(r.URI.Account, key.attrs["id"])
+	if text.HasReplacement(r.Owner, r.Serial, r.Manufacturer, r.URI.Account, r.URI.Issuer) {
+		*r = otp.Record{Row: r.Row, Line: r.Line}
+		r.Fail("its owner, serial number, manufacturer or issuer " + text.ErrNotUTF8.Error())
+		return nil
+	}
+
 	parseParams(&in, key, r)
 	parsePolicy(&in, device, in.child(key, "Policy"), r)
 	if in.err != nil {

@@ -96,13 +96,16 @@ type Info struct {
 // functions'. A token that can't be used is a record with Err.
 func Read(r io.Reader, o Options) iter.Seq2[otp.Record, error] {
 	return func(yield func(otp.Record, error) bool) {
-		content, notes, err := text.Load(r, MaxFile)
+		content, err := text.Load(r, MaxFile)
 		if err != nil {
 			yield(otp.Record{}, fileError("%v", err))
 			return
 		}
 		defer clear(content)
-		f := &containerReader{x: newXMLReader(content), o: o, notes: notes}
+		document := decodeDocument(content)
+		defer clear(document)
+
+		f := &containerReader{x: newXMLReader(document), o: o}
 		defer f.keys.destroy()
 		if err := f.read(yield); err != nil && !errors.Is(err, errStopped) {
 			yield(otp.Record{}, err)

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // The words of a heading such as "Email - Primary Work", as patterns for what normalizeName returns.
@@ -24,11 +25,17 @@ const (
 	qualifiers = `(` + addressWords + `|` + ownWords + `|[–（）/\[\]])*`
 )
 
-var workAddressHeading = regexp.MustCompile(`^` + qualifiers + `((` + mailWords + `)` + qualifiers + `)+$`)
+var (
+	workAddressHeading       = regexp.MustCompile(`^` + qualifiers + `((` + mailWords + `)` + qualifiers + `)+$`)
+	maskedWorkAddressHeading = regexp.MustCompile(maskLetters(workAddressHeading.String()))
+)
 
 // IsWorkAddressHeading reports whether a heading names the user's own email address at work, such as "Work Email" or
 // PrimarySmtpAddress, and not a manager's or a private one.
 func IsWorkAddressHeading(heading string) bool {
+	if !utf8.ValidString(heading) { // so that NewTable refuses it, and doesn't leave the addresses out
+		return maskedWorkAddressHeading.MatchString(normalizeName(heading))
+	}
 	return workAddressHeading.MatchString(normalizeName(heading))
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Header describes the row that names a table's columns. Their order, letter case, spaces and hyphens don't matter.
@@ -90,13 +91,28 @@ func (h Header) findColumns(row Row) map[string]int {
 			names = []string{named}
 		}
 		for _, name := range names {
-			if i := slices.Index(folded, normalizeName(name)); i >= 0 {
+			name = normalizeName(name)
+			i := slices.Index(folded, name)
+			if i < 0 {
+				i = findMaskedName(row, folded, name)
+			}
+			if i >= 0 {
 				at[column] = i
 				break
 			}
 		}
 	}
 	return at
+}
+
+// findMaskedName returns the index of a cell that may be a name in another encoding, or -1. NewTable then refuses it.
+func findMaskedName(row Row, folded []string, name string) int {
+	for i, cell := range row.Cells {
+		if !utf8.ValidString(cell) && folded[i] == maskLetters(name) {
+			return i
+		}
+	}
+	return -1
 }
 
 // namedAccountColumn returns the column that the user has named, or "".

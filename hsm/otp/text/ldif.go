@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // maxEntryValues bounds an entry of LDIF. A large group has a value for each member.
@@ -18,6 +19,19 @@ const maxEntryValues = 200_000
 type Entry struct {
 	Line       int                 // where it begins, from 1
 	Attributes map[string][]string // by name in lower case, with dn; values may be binary
+
+	notUTF8 map[string]int // by name: a line whose value is neither in base64 nor valid UTF-8
+}
+
+// CheckUTF8 returns an error if one of the attributes is written as text that isn't valid UTF-8. A value in base64 may
+// have any bytes.
+func (e Entry) CheckUTF8(names ...string) error {
+	for _, name := range names {
+		if line := e.notUTF8[strings.ToLower(name)]; line > 0 {
+			return fmt.Errorf("%s in line %d %w", name, line, ErrNotUTF8)
+		}
+	}
+	return nil
 }
 
 // Get returns the first value of an attribute, or "".
@@ -114,7 +128,7 @@ func (e *Entry) addLine(number int, line []byte) error {
 	case name == "dn" && e.Line > 0:
 		return errors.New("an empty line must come before each entry")
 	case name == "dn":
-		e.Line, e.Attributes = number, map[string][]string{}
+		e.Line, e.Attributes, e.notUTF8 = number, map[string][]string{}, map[string]int{}
 	case name == "changetype" && value != "add":
 		return errors.New("this is a change record, not an entry; export the entries")
 	case e.Line > 0:
@@ -126,6 +140,9 @@ func (e *Entry) addLine(number int, line []byte) error {
 		return errors.New("an entry must begin with dn")
 	}
 	e.Attributes[name] = append(e.Attributes[name], value)
+	if !utf8.Valid(line) {
+		e.notUTF8[name] = number
+	}
 	return nil
 }
 

@@ -81,7 +81,7 @@ func (s stateAttributes) mayHaveState(name string, values []string) bool {
 	}
 
 	return isPicked || slices.ContainsFunc(values, func(value string) bool {
-		word := normalizeName(value)
+		word := suspectStateWord(value)
 		return (yes[word] || no[word]) && len(word) > 1 || notInUse[word]
 	})
 }

@@ -6,42 +6,38 @@ import (
 	"io"
 )
 
-// Load reads a file of at most limit bytes, and returns it as Decode and ToUTF8 make it. The notes say what was guessed. The
-// error for a file that isn't text names its kind, if that is known.
-func Load(r io.Reader, limit int) (content []byte, notes []string, err error) {
+// Load reads a file of at most limit bytes, and returns it as Decode makes it. The error for a file that isn't text
+// names its kind, if that is known.
+func Load(r io.Reader, limit int) (content []byte, err error) {
 	var b bytes.Buffer
 	if sized, ok := r.(interface{ Len() int }); ok {
 		b.Grow(min(sized.Len(), limit+1) + bytes.MinRead)
 	}
 	if _, err := b.ReadFrom(io.LimitReader(r, int64(limit)+1)); err != nil {
-		return nil, nil, fmt.Errorf("the file can't be read to its end: %w", err)
+		return nil, fmt.Errorf("the file can't be read to its end: %w", err)
 	}
 	if b.Len() > limit {
-		return nil, nil, fmt.Errorf("the file is larger than the limit of %d MiB", limit>>20)
+		return nil, fmt.Errorf("the file is larger than the limit of %d MiB", limit>>20)
 	}
 
 	for _, kind := range notText {
 		if bytes.HasPrefix(b.Bytes(), []byte(kind.start)) {
-			return nil, nil, fmt.Errorf("it is %s", kind.what)
+			return nil, fmt.Errorf("it is %s", kind.what)
 		}
 	}
 
 	if content, err = Decode(b.Bytes()); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	content = bytes.TrimRight(content, "\x1a") // `copy a+b` of Windows ends a file so
 	if at := bytes.IndexByte(content, 0); at >= 0 {
-		return nil, nil, fmt.Errorf("it is not text: line %d has a zero byte; save it as UTF-8", 1+bytes.Count(content[:at], []byte("\n")))
+		return nil, fmt.Errorf("line %d is not text: %w", 1+bytes.Count(content[:at], []byte("\n")), ErrZeroByte)
 	}
 	if secret := SecretInFile(content); secret != "" {
 		clear(content)
-		return nil, nil, fmt.Errorf("it has %s, which doesn't belong here; name another file", secret)
+		return nil, fmt.Errorf("it has %s, which doesn't belong here; name another file", secret)
 	}
-	content, line := ToUTF8(content)
-	if line > 0 {
-		notes = append(notes, fmt.Sprintf("line %d is not UTF-8; it and all such lines are read as Windows-1252", line))
-	}
-	return content, notes, nil
+	return content, nil
 }
 
 const picture = "a picture; `zbarimg --raw` prints the text of a QR code"

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Subject is what the rows of a table are about. It decides which columns can say that a row is not in use.
@@ -99,6 +100,8 @@ func (r Row) CheckInUse() (isGuess bool, err error) {
 		name := strings.ToLower(cmp.Or(r.table.header.At(column.index), strconv.Itoa(column.index+1)))
 		isInUse, isKnown := column.interpret(value, r.table.subject)
 		switch {
+		case column.kind != ignoredValues && !utf8.ValidString(value):
+			return false, notUTF8InTable(r.table.describeValueIn(column.index))
 		case isKnown && !isInUse:
 			return false, fmt.Errorf("its column %s says that this person or token is not in use", name)
 		case isKnown:

@@ -1,11 +1,13 @@
 package text
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // maxDoubtsShown bounds the columns that one error names.
@@ -32,7 +34,12 @@ func (t *Table) checkStateColumns() error {
 
 	var doubts []string
 	for _, survey := range surveys {
-		if example := survey.findDoubt(); example.exists() && len(doubts) < maxDoubtsShown {
+		example := survey.findDoubt()
+		if example.exists() && survey.notUTF8.exists() {
+			return notUTF8InTable(fmt.Sprintf("the column %q may say who is disabled, and its value in line %d",
+				t.nameForFlags(survey.index), survey.notUTF8.line))
+		}
+		if example.exists() && len(doubts) < maxDoubtsShown {
 			doubts = append(doubts, fmt.Sprintf("the column %q may say who is disabled: line %d has %s",
 				t.nameForFlags(survey.index), example.line, example.describe()))
 		}
@@ -54,6 +61,9 @@ func (t *Table) checkConditionsMatch() error {
 
 		values := wordSet{}
 		for row := range t.previewRows() {
+			if !utf8.ValidString(row.At(column.index)) { // it may be the value that the flag names
+				return notUTF8InTable(fmt.Sprintf("line %d: %s", row.Line, t.describeValueIn(column.index)))
+			}
 			values[normalizeState(row.At(column.index))] = true
 		}
 		switch name := t.nameForFlags(column.index); {
@@ -68,14 +78,15 @@ func (t *Table) checkConditionsMatch() error {
 	return nil
 }
 
-// previewRows returns the rows that can be read, without footers, and adds no notes.
+// previewRows returns the rows that can be split into their columns, without footers, and adds no notes.
 func (t *Table) previewRows() iter.Seq[Row] {
 	return func(yield func(Row) bool) {
 		preview := *t
 		preview.Notes, preview.noted = nil, nil
 		for row, err := range preview.Rows() {
 			isFooter := row.width == 1 && strings.Contains(row.At(0), " ")
-			if err == nil && row.Err == nil && !isFooter && !yield(row) {
+			isSplit := row.Err == nil || errors.Is(row.Err, ErrNotUTF8)
+			if err == nil && isSplit && !isFooter && !yield(row) {
 				return
 			}
 		}
@@ -84,7 +95,7 @@ func (t *Table) previewRows() iter.Seq[Row] {
 
 // nameForFlags returns a column's name, or "column N" if it has none that can be shown.
 func (t *Table) nameForFlags(index int) string {
-	if name := t.header.At(index); name != "" && canBeShown(name) {
+	if name := t.header.At(index); name != "" && utf8.ValidString(name) && canBeShown(name) {
 		return name
 	}
 	return numberedName(index)

@@ -3,6 +3,7 @@ package text
 import (
 	"cmp"
 	"strings"
+	"unicode/utf8"
 )
 
 // columnSurvey learns from a column's name and values whether it may say who is disabled.
@@ -18,6 +19,8 @@ type columnSurvey struct {
 	codeActive, codeInactive cell
 	// unclear is a value that a column of a known kind can't interpret.
 	unclear cell
+	// notUTF8 is a value in another encoding.
+	notUTF8 cell
 }
 
 func (s *columnSurvey) addValue(c cell) {
@@ -27,7 +30,11 @@ func (s *columnSurvey) addValue(c cell) {
 		return
 	}
 
-	word := normalizeName(c.value)
+	if !utf8.ValidString(c.value) {
+		keepFirst(&s.notUTF8)
+	}
+
+	word := suspectStateWord(c.value)
 	switch {
 	case yes[word]:
 		keepFirst(&s.yes)
@@ -61,7 +68,7 @@ func (s *columnSurvey) addValue(c cell) {
 }
 
 func mentionsLeaving(value string) bool {
-	return notInUse[normalizeName(value)] || !isAddress(value) && leavingRemark.MatchString(strings.ToLower(value))
+	return notInUse[suspectStateWord(value)] || !isAddress(value) && leavingRemark.MatchString(strings.ToLower(value))
 }
 
 // findDoubt returns a cell that may mark its row as disabled, or the zero cell.

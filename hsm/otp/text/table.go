@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Table is a parsed text whose values are separated by commas, semicolons, tabs or bars, or the people of an LDIF file.
@@ -51,6 +52,9 @@ func NewTable(content []byte, h Header) (*Table, error) {
 		return nil, err
 	}
 	t.takeWorkAddressAsEmail(h)
+	if err := t.checkHeaderEncoding(); err != nil {
+		return nil, err
+	}
 	if err := errors.Join(t.checkRowsAboveHeader(content, h), t.checkAndNoteColumns(h)); err != nil {
 		return nil, err
 	}
@@ -147,6 +151,9 @@ func (t *Table) Name(column string) string {
 	return ""
 }
 
+// SkipColumn stops reading a column, so that its values can't make a row bad.
+func (t *Table) SkipColumn(column string) { delete(t.columnIndex, column) }
+
 // Rows returns the rows under the header. An error ends them: a line is longer than MaxLine, or is another header.
 func (t *Table) Rows() iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
@@ -177,6 +184,7 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 					"split the file there, or give all rows the same columns", row.Line, t.header.Line))
 				return
 			case t.columnIndex != nil && row.Err == nil:
+				row.Err = t.checkRowEncoding(row)
 				t.checkWidth(&row)
 				for i, value := range row.Cells {
 					if value != "" && t.header.At(i) == "" {
@@ -204,7 +212,7 @@ func (t *Table) isOtherHeader(row Row) bool {
 	}
 	for i, cell := range row.Cells {
 		isSame := func(heading string) bool { return normalizeName(heading) == normalizeName(cell) }
-		if normalizeName(cell) != "" && slices.ContainsFunc(t.header.Cells, isSame) {
+		if normalizeName(cell) != "" && utf8.ValidString(cell) && slices.ContainsFunc(t.header.Cells, isSame) {
 			headings[i] = true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // ErrAboveHeader says that a table has its header, but not at the top.
@@ -96,7 +97,9 @@ func (t *Table) couldHaveAccount(row Row, below []Row) bool {
 
 func isAddress(cell string) bool { return strings.Index(cell, "@") > 0 && !strings.Contains(cell, " ") }
 
-func isCapitalised(s string) bool { return s != strings.ToLower(s) && !strings.ContainsAny(s, "@._\\") }
+func isCapitalised(s string) bool {
+	return strings.ContainsFunc(s, unicode.IsUpper) && !strings.ContainsAny(s, "@._\\")
+}
 
 // hasNameLike reports whether s could be a person's name rather than a title, judging by a column's values. That is so
 // if one value has several words, s has at most one word more, and s has digits only if that value does.

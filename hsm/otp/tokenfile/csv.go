@@ -102,7 +102,8 @@ func joinAutheliaIssuer(row *text.Row) {
 	if user < 2 || !strings.HasPrefix(row.Cells[user+1], "SHA") {
 		return
 	}
-	row.Cells, row.Err = append([]string{strings.Join(row.Cells[:user], ", ")}, row.Cells[user:]...), nil
+	row.Cells = append([]string{strings.Join(row.Cells[:user], ", ")}, row.Cells[user:]...)
+	row.Err = text.CheckValues(row.Cells...)
 	row.Notes = append(row.Notes, "it has commas without quotes; they are taken as a part of the issuer, so check its account")
 }
 

@@ -17,17 +17,13 @@ const maxHead = 256 << 10
 // Detect recognises a token file's format from its first 256 KiB. It doesn't guess between the CSV files that LinOTP
 // and privacyIDEA import, because they give the same columns different meanings and nothing tells them apart. Nor does
 // it guess Duo's format. The error wraps ErrFile, and names the format if it is known but can't be read.
-func Detect(head []byte) (Format, error) {
-	head = head[:min(len(head), maxHead)]
-	if order := text.UTF16Order(head); order != nil && len(head)%2 == 0 && order.Uint16(head[len(head)-2:])&0xfc00 == 0xd800 {
-		head = head[:len(head)-2] // half a character
-	}
-	content, _, err := text.Load(bytes.NewReader(head), MaxFile)
+func Detect(raw []byte) (Format, error) {
+	content, err := text.Load(bytes.NewReader(raw), MaxFile)
 	if err != nil {
 		return "", fileError("%v", err)
 	}
 	defer clear(content)
-	format, err := detect(content)
+	format, err := detect(content[:min(len(content), maxHead)])
 	if err != nil {
 		return "", fileError("%v", err)
 	}

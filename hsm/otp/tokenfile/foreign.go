@@ -45,7 +45,7 @@ type ForeignKey struct {
 // FindForeignKeys lists the passkeys and the keys for Yubico OTP in a file of any format. It leaves disabled people out, and
 // ignores what it can't read. It is empty for PSKC.
 func FindForeignKeys(raw []byte) []ForeignKey {
-	content, _, err := text.Load(bytes.NewReader(raw), MaxFile)
+	content, err := text.Load(bytes.NewReader(raw), MaxFile)
 	if err != nil {
 		return nil
 	}

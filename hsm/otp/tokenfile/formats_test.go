@@ -9,7 +9,6 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/text/encoding/charmap"
 )
 
 const (
@@ -107,14 +106,12 @@ func save(random *rand.Rand, table [][]string) string {
 		}
 		file += left + strings.Join(cells, separator+space) + right + end + pick("", "", end, separator+separator+end)
 	}
-	switch encoding := pick("UTF-8", "mark", "1252", "LE", "BE"); encoding {
+	switch encoding := pick("UTF-8", "mark", "LE", "BE"); encoding {
 	case "mark":
 		return "\ufeff" + file
-	case "1252":
-		file, _ = charmap.Windows1252.NewEncoder().String(file)
 	case "LE", "BE":
 		var b []byte
-		for _, u := range utf16.Encode([]rune(pick("", "\ufeff") + file)) {
+		for _, u := range utf16.Encode([]rune("\ufeff" + file)) {
 			if b = append(b, byte(u), byte(u>>8)); encoding == "BE" {
 				slices.Reverse(b[len(b)-2:])
 			}

@@ -24,9 +24,13 @@ func readFreeIPA(r io.Reader) iter.Seq2[otp.Record, error] {
 			if err != nil {
 				return err
 			}
-			if strings.HasPrefix(strings.ToLower(entry.Get("dn")), "uid=") {
-				isEnabled[strings.ToLower(entry.Get("dn"))] = !isDisabledInFreeIPA(entry)
+			if !strings.HasPrefix(strings.ToLower(entry.Get("dn")), "uid=") {
+				continue
 			}
+			if err := entry.CheckUTF8("nsAccountLock"); err != nil {
+				return err
+			}
+			isEnabled[strings.ToLower(entry.Get("dn"))] = !isDisabledInFreeIPA(entry)
 		}
 		if len(isEnabled) == 0 {
 			f.notes = append(f.notes, "the file has no entries of people, so it doesn't say whether a token's owner is disabled")
@@ -66,6 +70,12 @@ func parseFreeIPAToken(e text.Entry, record *otp.Record) (err error) {
 	if login := freeIPAOwner.FindStringSubmatch(record.Owner); login != nil {
 		record.Owner = login[1]
 	}
+	err = e.CheckUTF8("ipatokenOwner", "ipatokenSerial", "ipatokenVendor", "ipatokenDisabled", "ipatokenOTPkey",
+		"ipatokenNotBefore", "ipatokenNotAfter")
+	if err != nil {
+		return err
+	}
+
 	p := params{hash: e.Get("ipatokenOTPalgorithm"), digits: e.Get("ipatokenOTPdigits")}
 	switch {
 	case !strings.EqualFold(cmp.Or(e.Get("ipatokenDisabled"), "false"), "false"):

@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"strongroom.internal/hsm/otp"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // maxKeycloakUser bounds the JSON of one user in bytes.
@@ -44,7 +46,8 @@ type keycloakExport struct {
 }
 
 func newKeycloakExport(f *file) *keycloakExport {
-	return &keycloakExport{file: f, line: 1, in: jsontext.NewDecoder(bytes.NewBuffer(f.content), jsontext.AllowDuplicateNames(true))}
+	in := jsontext.NewDecoder(bytes.NewBuffer(f.content), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	return &keycloakExport{file: f, line: 1, in: in}
 }
 
 // readKeycloak reads what `kc.sh export` writes: a realm, a list of realms, or a file of users. A secret is raw text, whose
@@ -161,7 +164,7 @@ func (k *keycloakExport) readUser() error {
 	}
 
 	var user keycloakUser
-	if json.Unmarshal(value, &user) != nil {
+	if json.Unmarshal(value, &user, jsontext.AllowInvalidUTF8(true)) != nil {
 		return k.addRecord(otp.Record{Line: line}, errors.New("it is not a user as Keycloak exports one"))
 	}
 	if user.Username == "" {
@@ -184,6 +187,10 @@ func (k *keycloakExport) readUser() error {
 			k.otherFactors++
 			hasPasskey = hasPasskey || strings.HasPrefix(c.Type, "webauthn")
 			continue
+		}
+		if !utf8.Valid(value) && text.HasReplacement(user.Username, c.UserLabel, c.SecretData, c.CredentialData) {
+			record.Destroy()
+			record, wrong = otp.Record{Line: line}, fmt.Errorf("its username, label or secret %w", text.ErrNotUTF8)
 		}
 		if isDisabled {
 			wrong = errors.New("its user is disabled in Keycloak; leave it out with --skip-bad, or enable the user and export again")

@@ -2,6 +2,7 @@ package tokenfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"iter"
@@ -27,7 +28,7 @@ func readRecords(r io.Reader, parse func(*file) error) iter.Seq2[otp.Record, err
 	return func(yield func(otp.Record, error) bool) {
 		f := &file{}
 		var err error
-		if f.content, f.notes, err = text.Load(r, MaxFile); err == nil {
+		if f.content, err = text.Load(r, MaxFile); err == nil {
 			err = parse(f)
 		}
 		clear(f.content)
@@ -56,6 +57,13 @@ func (f *file) addRecord(record otp.Record, wrong error) error {
 	if len(f.records) == MaxRecords {
 		record.Destroy()
 		return errTooMany
+	}
+
+	names := []*string{&record.Owner, &record.Serial, &record.Manufacturer, &record.URI.Account, &record.URI.Issuer}
+	for _, name := range names {
+		if err := text.CheckValues(*name); err != nil { // a report must not show it either
+			*name, wrong = "", cmp.Or(wrong, record.Err, err)
+		}
 	}
 	if wrong != nil {
 		record.Fail(wrong.Error())

@@ -16,7 +16,7 @@ var (
 	hashValue   = regexp.MustCompile(`(?i)^(hmac[-_ ]?)?(sha[-_ ]?\d[\d_-]*|md5)$`)
 	digitsName  = regexp.MustCompile(`digit|len$|length|stellen`)
 	periodName  = regexp.MustCompile(`period|interval|step|seconds|sekunden`)
-	counterName = regexp.MustCompile(`counter|movingfactor|zähler`)
+	counterName = regexp.MustCompile(`counter|movingfactor|z[ä\x{FFFD}]hler`) // also in a file that isn't UTF-8
 	startName   = regexp.MustCompile(`^(t0|epoch|timeepoch|timeorigin)$`)
 )
 

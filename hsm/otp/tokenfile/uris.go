@@ -2,6 +2,7 @@ package tokenfile
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"maps"
@@ -9,8 +10,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"strongroom.internal/hsm/otp"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // ReadURIs reads otpauth URIs, one a line, as otp.ParseURI does. Lines that begin with # are comments.
@@ -44,6 +47,9 @@ func parseURI(line string, record *otp.Record) (err error) {
 		return errors.New("it has several URIs; put each on a line of its own")
 	}
 	if record.URI, err = otp.ParseURI(line); err != nil {
+		if !utf8.ValidString(line) {
+			return fmt.Errorf("it %w", text.ErrNotUTF8)
+		}
 		return errors.New(strings.TrimPrefix(err.Error(), otp.ErrURI.Error()+": "))
 	}
 	u, _ := url.Parse(line) // it has just been parsed

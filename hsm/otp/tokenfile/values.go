@@ -27,6 +27,10 @@ const (
 )
 
 func (p params) parseInto(record *otp.Record) error {
+	if err := text.CheckValues(p.mode, p.hash, p.digits, p.period, p.counter); err != nil {
+		return err
+	}
+
 	u := &record.URI
 	switch strings.ToLower(p.mode) {
 	case "", "totp":
@@ -117,6 +121,9 @@ func noteUnusualLength(base32 string, record *otp.Record) {
 }
 
 func checkSecretIntact(s string) error {
+	if err := text.CheckValues(s); err != nil {
+		return err
+	}
 	if err := text.Damage(s); err != nil {
 		return fmt.Errorf("its secret is damaged in the file: %w", err)
 	}

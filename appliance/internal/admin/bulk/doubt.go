@@ -35,6 +35,9 @@ func checkNameFromFile(s string) error {
 
 // parseAccountCell returns the name in a table's cell, without the escaping of Strongroom's own CSV.
 func parseAccountCell(cell string) (string, error) {
+	if err := text.CheckValues(cell); err != nil {
+		return cell, err
+	}
 	if name := spreadsheet.UnescapeCell(cell); name != cell {
 		return name, checkAccountName(name)
 	}

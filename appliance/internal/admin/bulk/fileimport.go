@@ -142,7 +142,7 @@ func (i *FileImport) Run(ctx context.Context) error {
 	}
 	if err != nil {
 		Settle(rows, Left, "")
-		return fmt.Errorf("%w; nothing was imported", err)
+		return fmt.Errorf("%w; nothing was imported from %s", err, i.describeInput())
 	}
 	outcome := i.checkAndImport(ctx, im, rows, who.tenant)
 	i.printNotes(rows)
@@ -193,7 +193,8 @@ func (i *FileImport) checkAndImport(ctx context.Context, im *Import, rows []*Row
 	}
 	nothing := func() error {
 		Settle(rows, Left, "another row can't be imported, so none was")
-		return fmt.Errorf("nothing was imported: %s; --skip-bad imports the others", describeFailedRows(rows))
+		return fmt.Errorf("nothing was imported: %s; --skip-bad imports the others from %s",
+			describeFailedRows(rows), i.describeInput())
 	}
 	if !goOn() && !i.DryRun {
 		return nothing()

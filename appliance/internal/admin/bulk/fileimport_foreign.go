@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"strongroom.internal/hsm/otp/text"
 	"strongroom.internal/hsm/otp/tokenfile"
 )
 
@@ -39,7 +40,7 @@ func describeOwner(key tokenfile.ForeignKey, m *Mapping) string {
 		owner = cmp.Or(m.All, m.To[key.Owner], owner)
 	}
 	switch {
-	case owner != "" && hideIfSecret(owner) == owner:
+	case owner != "" && hideIfSecret(owner) == owner && !text.HasReplacement(owner):
 		return fmt.Sprintf("%.128q", owner)
 	case dropIfSeedLength(key.Serial) != "":
 		return fmt.Sprintf("the owner of %q", key.Serial)

@@ -48,6 +48,14 @@ func (i *FileImport) readInput() ([]byte, error) {
 	return content, nil
 }
 
+// describeInput names the file that is imported, for a message.
+func (i *FileImport) describeInput() string {
+	if i.Path == "-" {
+		return "stdin"
+	}
+	return i.Path
+}
+
 // readPSKCKey reads the pre-shared key of a PSKC file from --key-file, or asks for it.
 func (i *FileImport) readPSKCKey(name string) (*otp.Secret, error) {
 	line, err := i.readOrPromptSecret(i.KeyFile, "--key-file", "Key of the token file, in hexadecimal", name)
@@ -130,7 +138,7 @@ func (i *FileImport) detectFormat(content []byte) error {
 	case HasPhones(content, i.Table.AccountColumn):
 		i.FileFormat = PhonesFormat
 	default:
-		return term.WithExit(term.ExitUsage, fmt.Errorf("%w; nothing was imported", err))
+		return term.WithExit(term.ExitUsage, fmt.Errorf("%w; nothing was imported from %s", err, i.describeInput()))
 	}
 	return nil
 }

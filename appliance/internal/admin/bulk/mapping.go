@@ -61,7 +61,7 @@ var mappingHeader = text.Header{
 
 // ReadMapping reads a table with the column account, and one of serial, label and column. Of several, the first of these counts.
 func ReadMapping(r io.Reader, account *text.AccountChoice, state *text.StateChoice) (*Mapping, error) {
-	content, notes, err := text.Load(r, tokenfile.MaxFile)
+	content, err := text.Load(r, tokenfile.MaxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -72,6 +72,7 @@ func ReadMapping(r io.Reader, account *text.AccountChoice, state *text.StateChoi
 		return nil, err
 	}
 
+	var notes []string
 	m := &Mapping{To: map[string]string{}, unpadded: map[string]bool{}, notInUse: map[string]string{}}
 	for _, by := range []Field{BySerial, ByLabel, ByColumn} {
 		switch {
@@ -80,6 +81,7 @@ func ReadMapping(r io.Reader, account *text.AccountChoice, state *text.StateChoi
 			m.By = by
 		default:
 			notes = append(notes, fmt.Sprintf("tokens are found by %s, and the column %s is left out", m.By, by))
+			t.SkipColumn(string(by))
 		}
 	}
 	without := 0

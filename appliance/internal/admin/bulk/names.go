@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -57,7 +58,7 @@ func ReadList(t *term.Terminal, path string, o TableOptions) (*List, error) {
 }
 
 func parseList(raw []byte, choice *text.AccountChoice, state *text.StateChoice) (*List, error) {
-	content, notes, err := loadText(raw)
+	content, err := text.Load(bytes.NewReader(raw), tokenfile.MaxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +70,7 @@ func parseList(raw []byte, choice *text.AccountChoice, state *text.StateChoice) 
 		return nil, err
 	}
 	r := &listReader{
-		table: t, list: List{Notes: notes},
+		table: t,
 		index: map[[2]string]int{}, disabled: map[string]Name{}, isAlone: map[int]bool{},
 	}
 	for row, err := range t.Rows() {

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/xuri/excelize/v2"
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
 	"strongroom.internal/appliance/internal/base/term"
@@ -79,7 +78,7 @@ func (m listMaker) save(t testing.TB, table [][]string) []byte {
 	case 0:
 		content, _ = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(content)
 	case 1:
-		content, _ = charmap.Windows1252.NewEncoder().Bytes(content)
+		content = append([]byte("\ufeff"), content...)
 	}
 	return content
 }

@@ -35,16 +35,16 @@ var phonesHeader = text.Header{
 var numberedPhones = []string{"phone1", "phone2", "phone3", "phone4", "phone5", "phone6", "phone7", "phone8", "phone9"}
 
 // readPhoneTable reads a table with the column number, or else one with numberedPhones.
-func readPhoneTable(in io.Reader, o PhoneOptions) (*text.Table, []string, error) {
-	content, notes, err := text.Load(in, tokenfile.MaxFile)
+func readPhoneTable(in io.Reader, o PhoneOptions) (*text.Table, error) {
+	content, err := text.Load(in, tokenfile.MaxFile)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	header := phonesHeader
 	header.Account, header.State = o.Account, o.State
 	t, err := text.NewTable(content, header)
 	if !errors.Is(err, text.ErrNoHeader) {
-		return t, notes, err
+		return t, err
 	}
 	header.Columns, header.Needs = [][]string{accountColumn}, [][]string{{"account"}, {"number", numberedPhones[0]}}
 	for i, column := range numberedPhones {
@@ -54,8 +54,7 @@ func readPhoneTable(in io.Reader, o PhoneOptions) (*text.Table, []string, error)
 		}
 		header.Columns = append(header.Columns, names)
 	}
-	t, err = text.NewTable(content, header)
-	return t, notes, err
+	return text.NewTable(content, header)
 }
 
 // HasPhones reports whether a file has the columns of a table of phones. A table of tokens may have them too.
@@ -65,8 +64,8 @@ func HasPhones(content []byte, accountColumn string) bool {
 	if accountColumn != "" {
 		choice = &text.AccountChoice{Column: accountColumn}
 	}
-	_, _, err := readPhoneTable(bytes.NewReader(content), PhoneOptions{Account: choice})
-	return err == nil || errors.Is(err, text.ErrAboveHeader)
+	_, err := readPhoneTable(bytes.NewReader(content), PhoneOptions{Account: choice})
+	return err == nil || errors.Is(err, text.ErrAboveHeader) || errors.Is(err, text.ErrNotUTF8)
 }
 
 // PhoneOptions say how a table of phones is read.
@@ -84,7 +83,7 @@ func IsCountry(code string) bool { return phonenumbers.GetCountryCodeForRegion(c
 // ReadPhones reads a table with the columns account, number and label, and returns one row for each account. One bad line
 // makes its account's row Bad, because a later import couldn't add the missing phone. No reason has a number in it.
 func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
-	t, notes, err := readPhoneTable(in, o)
+	t, err := readPhoneTable(in, o)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +126,7 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 			row.Account = "" // the columns may be mixed up
 		}
 	}
-	rows[0].Notes = slices.Concat(notes, t.Notes, rows[0].Notes)
+	rows[0].Notes = slices.Concat(t.Notes, rows[0].Notes)
 	return rows, nil
 }
 

@@ -1,13 +1,11 @@
 package bulk
 
 import (
-	"bytes"
 	"fmt"
 
 	"strongroom.internal/appliance/internal/admin/workbook"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/hsm/otp/text"
-	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 // TableOptions are the flags that say how a table is read, whatever it lists.
@@ -40,9 +38,4 @@ func convertWorkbook(content []byte, o workbook.Options) (converted []byte, note
 		return nil, nil, fmt.Errorf("it is not a workbook, so it has no sheet for %s", o.SheetFlag)
 	}
 	return content, nil, nil
-}
-
-// loadText is text.Load for a file that is in memory.
-func loadText(raw []byte) (content []byte, notes []string, err error) {
-	return text.Load(bytes.NewReader(raw), tokenfile.MaxFile)
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/datadir"
@@ -75,6 +76,19 @@ func (f *folder) readText(name string) (string, error) {
 		return "", nil
 	}
 	return string(content), err
+}
+
+// readConfig is readText for a configuration that is sent to the operator, in JSON, which must be valid UTF-8.
+func (f *folder) readConfig(name string) (string, error) {
+	content, err := f.readText(name)
+	if err != nil {
+		return "", err
+	}
+	repaired, err := config.RepairComments([]byte(content))
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", f.pathOf(name), err)
+	}
+	return string(repaired), nil
 }
 
 // readSecret refuses the file of another service. All of them share the folder.

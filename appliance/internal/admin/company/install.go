@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // installation is a server's work on one request.
@@ -73,7 +75,7 @@ func (x *installation) inspect(ctx context.Context) (err error) {
 	if state.Hostname, err = os.Hostname(); err != nil {
 		return err
 	}
-	if state.Config, err = x.folder.readText(x.configFile()); err != nil {
+	if state.Config, err = x.folder.readConfig(x.configFile()); err != nil {
 		return err
 	}
 	for _, key := range x.keys {
@@ -118,7 +120,7 @@ func (x *installation) inspect(ctx context.Context) (err error) {
 func (x *installation) readNeighbours() map[string]string {
 	configs := map[string]string{}
 	for _, p := range parts {
-		text, errConfig := x.folder.readText(p.configFile())
+		text, errConfig := x.folder.readConfig(p.configFile())
 		j, errJournal := x.folder.readJournal(p)
 		switch {
 		case p == x.part, errConfig != nil, errJournal != nil:
@@ -138,18 +140,28 @@ func (x *installation) readWebhookSecret() (string, error) {
 		return "", nil
 	}
 	secret, err := x.folder.readSecret(path)
-	if secret = strings.TrimSpace(secret); !strings.HasPrefix(secret, webhookSecretPrefix) {
+	secret = strings.TrimSpace(secret)
+	if !strings.HasPrefix(secret, webhookSecretPrefix) || !utf8.ValidString(secret) {
 		return "", err
 	}
 	return secret, err
 }
 
-func (x *installation) reveal(context.Context) (err error) {
+func (x *installation) reveal(context.Context) error {
 	if !slices.ContainsFunc(listSecrets(x.settings), func(s setting) bool { return s.value == x.request.Reveal }) {
 		return fmt.Errorf("%q is not a secret of this connector", x.request.Reveal)
 	}
-	x.reply.Secret, err = x.folder.readSecret(x.request.Reveal)
-	return err
+	secret, err := x.folder.readSecret(x.request.Reveal)
+	if err != nil {
+		return err
+	}
+	if err := text.CheckUTF8([]byte(secret)); err != nil { // JSON would change its bytes
+		return fmt.Errorf("the secret in %s can't be copied: %w, or copy it to the other servers yourself",
+			x.folder.pathOf(x.request.Reveal), err)
+	}
+
+	x.reply.Secret = secret
+	return nil
 }
 
 // Two files tell the next run what an interrupted one has left: that the service hasn't read all its files, and that it

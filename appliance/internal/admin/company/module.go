@@ -56,7 +56,7 @@ func (x *installation) inspectModule() (state tokenKeyState, _ error) {
 		if err != nil {
 			return state, err
 		}
-		state.PublicFiles[entry.Name()] = string(content)
+		state.PublicFiles[entry.Name()] = strings.ToValidUTF8(string(content), "?") // PEM allows any text around it
 	}
 	err = x.withModuleConfig(func(path string) error {
 		own, err := connect.FindPortalKeyFile(path)

@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // secretCopy is a secret's file on one server.
@@ -80,6 +81,10 @@ func (r *run) readSuppliedSecrets(flags []string) error {
 		secret, err := config.ReadSecretText(path)
 		if err != nil {
 			return fmt.Errorf("--secret %s: %w", name, err)
+		}
+		if err := text.CheckUTF8(secret.Reveal()); err != nil {
+			secret.Destroy()
+			return fmt.Errorf("--secret %s: %s: %w", name, path, err)
 		}
 		r.supplied[name] = trimLineEnds(string(secret.Reveal()))
 		if secret.Destroy(); r.supplied[name] == "" {

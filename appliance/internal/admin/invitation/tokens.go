@@ -30,6 +30,7 @@ func ReadTokens(path string) (map[string]wire.Secret, error) {
 	defer clear(content)
 	tokens, err := parseTokens(bytes.TrimSpace(content))
 	if err != nil {
+		err = errors.Join(err, text.CheckUTF8(content))
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return tokens, nil

@@ -52,6 +52,8 @@ func parseList(content []byte) (*List, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; `strongroom connect directory list` writes such a file", err)
 	}
+	table.SkipColumn("login") // it is only for people who check the file
+
 	list := &List{}
 	var additions []machine.Link
 	lineOfAccount, lineOfPerson := map[string]int{}, map[string]int{}

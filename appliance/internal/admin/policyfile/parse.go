@@ -46,6 +46,10 @@ func ParseDocument(content []byte) (*config.Document, error) {
 		return config.ParseWithLines(content)
 	}
 
+	if err := text.CheckUTF8(content); err != nil { // JSON has no comments
+		return nil, err
+	}
+
 	document := &config.Document{}
 	if err := wire.Unmarshal(content, &document.Values); err != nil {
 		return nil, explainJSON(err, content)

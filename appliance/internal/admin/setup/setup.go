@@ -28,6 +28,7 @@ import (
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // Where the services of the package have their files.
@@ -194,6 +195,10 @@ func (s *installer) installOwnerPassword() (string, error) {
 		return "", fmt.Errorf("--owner-password-file: %w", err)
 	}
 	defer password.Destroy()
+
+	if err := text.CheckUTF8(password.Reveal()); err != nil {
+		return "", fmt.Errorf(`--owner-password-file: %s: %w, or write the password's bytes after "hex:"`, s.OwnerPasswordFile, err)
+	}
 	return ownerPassword, writeFileOwnedBy(s.moduleUID, 0o600, ownerPassword, password.Reveal())
 }
 

@@ -65,7 +65,12 @@ var joinedLabels = regexp.MustCompile(`-----END .*-----BEGIN `)
 func parseBundle(raw []byte) (*Bundle, error) {
 	content, _ := text.Decode(bytes.Clone(raw)) // DER has no labels to look at
 	defer clear(content)
-	blocks, b := splitBlocks(raw), &Bundle{isJoined: joinedLabels.Match(content)}
+	blocks, err := splitBlocks(raw)
+	if err != nil {
+		return nil, err
+	}
+
+	b := &Bundle{isJoined: joinedLabels.Match(content)}
 	// Package pem skips a block that it can't read.
 	for range max(bytes.Count(content, []byte("--BEGIN ")), bytes.Count(content, []byte("--END "))) - len(blocks) {
 		b.damaged = append(b.damaged, errors.New("a PEM block's BEGIN line, its END line or the base64 "+
@@ -123,14 +128,16 @@ func (b *Bundle) add(block *pem.Block) {
 const unlabelled = ""
 
 // splitBlocks returns the blocks of PEM. A file in DER, or in base64 without labels, is one block. It overwrites raw.
-func splitBlocks(raw []byte) (blocks []*pem.Block) {
+func splitBlocks(raw []byte) (blocks []*pem.Block, _ error) {
 	if len(raw) > 1 && raw[0] == 0x30 && (raw[1] >= 0x80 || int(raw[1]) == len(raw)-2) && !bytes.Contains(raw, []byte("-----BEGIN ")) {
-		return []*pem.Block{{Bytes: raw}} // a SEQUENCE and its length
+		return []*pem.Block{{Bytes: raw}}, nil // a SEQUENCE and its length
 	}
 	content, err := text.Decode(raw)
 	if err != nil {
-		return nil
+		return nil, fmt.Errorf("can't be read as text: %w", err)
 	}
+	defer clear(content)
+
 	// Mail and wikis indent lines, and `cat` joins a file without a last line end to the next one.
 	var tidy []byte
 	for line := range bytes.Lines(bytes.ReplaceAll(content, []byte("-----BEGIN "), []byte("\n-----BEGIN "))) {
@@ -141,9 +148,9 @@ func splitBlocks(raw []byte) (blocks []*pem.Block) {
 		blocks = append(blocks, block)
 	}
 	if der, err := base64.StdEncoding.AppendDecode(nil, tidy); err == nil && len(der) > 0 && der[0] == 0x30 {
-		return []*pem.Block{{Bytes: der}}
+		return []*pem.Block{{Bytes: der}}, nil
 	}
-	return blocks
+	return blocks, nil
 }
 
 var oidSignedData = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 2}

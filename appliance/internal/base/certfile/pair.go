@@ -82,8 +82,13 @@ func parseKey(raw []byte) (crypto.Signer, error) {
 	if bytes.HasPrefix(raw, []byte("PuTTY-User-Key-File-")) {
 		return nil, errors.New("is an SSH key of PuTTY; give the key with which the certificate was requested")
 	}
+	blocks, err := splitBlocks(raw)
+	if err != nil {
+		return nil, err
+	}
+
 	problem := errors.New("has no private key in PEM or DER")
-	for _, block := range splitBlocks(raw) {
+	for _, block := range blocks {
 		defer clear(block.Bytes)
 		if key := parseKeyDER(block.Bytes); key != nil {
 			return key, nil

@@ -31,7 +31,12 @@ func ReadPublicKey(path string) ([]byte, error) {
 // parsePublicKey overwrites raw.
 func parsePublicKey(raw []byte) ([]byte, error) {
 	errPrivate := errors.New("has a private key; give the public one, whose file usually ends in .pub")
-	for _, block := range splitBlocks(bytes.Clone(raw)) {
+	blocks, err := splitBlocks(bytes.Clone(raw))
+	if err != nil {
+		return nil, err
+	}
+
+	for _, block := range blocks {
 		defer clear(block.Bytes)
 		if _, err := x509.ParsePKIXPublicKey(block.Bytes); err == nil {
 			return bytes.Clone(block.Bytes), nil
@@ -44,6 +49,7 @@ func parsePublicKey(raw []byte) ([]byte, error) {
 		}
 	}
 	content, _ := text.Decode(raw) // then there is no key
+	defer clear(content)
 	if text.SecretInFile(content) != "" {
 		return nil, errPrivate
 	}

@@ -32,6 +32,10 @@ func ParseDocument(path string, content []byte) (*Document, error) {
 
 // ParseWithLines is ParseTOML with the line of each key.
 func ParseWithLines(content []byte) (*Document, error) {
+	content, err := RepairComments(content)
+	if err != nil {
+		return nil, err
+	}
 	values, err := ParseTOML(content)
 	if err != nil {
 		return nil, err

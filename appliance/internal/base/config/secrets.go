@@ -13,6 +13,7 @@ import (
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // MaxPIN bounds a PIN in bytes.
@@ -72,6 +73,25 @@ func (c *Config) CheckFiles() error {
 	}
 	if info, err := os.Stat(c.Node.DataDir); err == nil && !info.IsDir() {
 		p.add("node.data_dir: %s is not a directory", c.Node.DataDir)
+	}
+	return errors.Join(p...)
+}
+
+// CheckSecretEncodings finds a PIN or an owner password in an encoding that the module's process would refuse. That
+// process may have read its files long ago. It tries no PIN, and skips the files that this user can't read.
+func (c *Config) CheckSecretEncodings() error {
+	var p problems
+	for _, f := range c.moduleSecretFiles() {
+		raw, err := textfile.ReadBytes(f.path, textfile.Small)
+		if err != nil {
+			continue
+		}
+
+		content, err := text.Decode(raw)
+		if err != nil {
+			p.add("%s: %s: %w", f.key, f.path, err)
+		}
+		clear(content)
 	}
 	return errors.Join(p...)
 }
@@ -203,7 +223,7 @@ func (check modeCheck) readSecret(path, what string, least, most int) (*hsm.Secr
 	return hsm.NewSecret(secret), nil
 }
 
-// ReadSecretText is ReadSecret for a text of several lines.
+// ReadSecretText is ReadSecret for a text of several lines. The caller checks that what it uses is valid UTF-8.
 func ReadSecretText(path string) (*hsm.Secret, error) {
 	f, err := openSecret(path, checkOwnerOnly)
 	if err != nil {

@@ -14,6 +14,11 @@ import (
 
 // ParseTOML reads a configuration or a policy. It refuses a private key as a value, because messages about a value may quote it.
 func ParseTOML(content []byte) (map[string]any, error) {
+	content, err := RepairComments(content)
+	if err != nil {
+		return nil, err
+	}
+
 	var table map[string]any
 	if err := toml.Unmarshal(content, &table); err != nil {
 		return nil, explainSyntax(err, string(content))

@@ -5,8 +5,6 @@
 package term
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,11 +12,12 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/term"
+
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/hsm"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // Terminal is where the program talks: data to out, everything else to err, prompts only to a person.
@@ -29,6 +28,8 @@ type Terminal struct {
 	Yes      bool // don't ask before something that can't be undone
 
 	Interrupted <-chan struct{} // closed by Ctrl-C
+
+	utf16Mark string // with which stdin has begun, if any; its later lines have none
 }
 
 // Format is the value of --output.
@@ -69,7 +70,7 @@ func (t *Terminal) Flush() {
 // IsTerminal says whether a person is at the other end of a reader or writer.
 func IsTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
-	return ok && isTerminalFile(f)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // Confirm has a person type the name of what a command is about to end for good.
@@ -138,23 +139,12 @@ const repeatPrompt = "The same again"
 
 // Secret reads one line: from a terminal without echo, from a pipe as it comes. The caller destroys it.
 func (t *Terminal) Secret(prompt string) (*hsm.Secret, error) {
-	if IsTerminal(t.In) {
-		restore, err := hideInput(t.In.(*os.File)) // before the prompt, which a program may answer at once
-		if err != nil {
-			return nil, err
-		}
-		fmt.Fprintf(t.Err, "%s: ", prompt)
-		defer func() {
-			restore()
-			fmt.Fprintln(t.Err)
-		}()
-	}
-
 	subject := strings.ToLower(prompt)
 	if prompt == repeatPrompt {
 		subject = "repeated passphrase"
 	}
-	line, err := t.Answer()
+
+	line, err := t.readSecretLine(prompt)
 	if err != nil {
 		return nil, fmt.Errorf("reading the %s: %w", subject, err)
 	}
@@ -175,61 +165,4 @@ func (t *Terminal) WireSecret(prompt string) (wire.Secret, error) {
 	}
 	defer s.Destroy()
 	return wire.NewSecret(string(s.Reveal())), nil
-}
-
-// Answer reads a line of stdin. Ctrl-C and Ctrl-D end it with context.Canceled. After that, don't read stdin again.
-func (t *Terminal) Answer() ([]byte, error) {
-	in := t.In
-	if IsTerminal(in) {
-		in = io.MultiReader(in, canceledReader{})
-	}
-	var line []byte
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		line, err = ReadLine(in)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return line, err
-	case <-t.Interrupted:
-		return nil, context.Canceled
-	}
-}
-
-type canceledReader struct{}
-
-func (canceledReader) Read([]byte) (int, error) { return 0, context.Canceled }
-
-// ReadLine reads byte by byte, so that the next line is left for the next secret. It decodes the line as files are decoded,
-// because stdin may be one.
-func ReadLine(r io.Reader) ([]byte, error) {
-	line := make([]byte, 0, maxSecret+1)
-	one := make([]byte, 1)
-	for !endsWithLineFeed(line) {
-		if len(line) > maxSecret {
-			clear(line)
-			return nil, fmt.Errorf("the input is longer than %d bytes", maxSecret)
-		}
-		n, err := r.Read(one)
-		line = append(line, one[:n]...)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			clear(line)
-			return nil, err
-		}
-	}
-	line, err := text.Decode(line)
-	return bytes.TrimRight(line, "\n"), err
-}
-
-// endsWithLineFeed reports whether the last character is a line feed, which has two bytes in UTF-16.
-func endsWithLineFeed(b []byte) bool {
-	if order := text.UTF16Order(b); order != nil {
-		return len(b)%2 == 0 && order.Uint16(b[len(b)-2:]) == '\n'
-	}
-	return bytes.HasSuffix(b, []byte("\n"))
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"strongroom.internal/hsm/otp/text"
 )
 
 func TestSecretsAreReadALineAtATimeAndBounded(t *testing.T) {
@@ -57,13 +59,41 @@ func TestDangerNeedsYesWhereNobodyCanBeAsked(t *testing.T) {
 	}
 }
 
-func TestReadLineDecodesEachLineOfAFileFromWindows(t *testing.T) {
-	for _, file := range []string{"\ufeff12\r\n34\r\n", "\xff\xfe1\x002\x00\r\x00\n\x003\x004\x00\r\x00\n\x00"} {
-		in := strings.NewReader(file)
-		for _, want := range []string{"12", "34"} {
-			if got, err := ReadLine(in); string(got) != want {
-				t.Errorf("%q gives %q, %v; want %q", file, got, err, want)
+func TestAnswerDecodesEachLineOfAFileFromWindows(t *testing.T) {
+	for _, file := range []string{
+		"\ufeff12\r\n34\r\n", "\xff\xfe1\x002\x00\r\x00\n\x003\x004\x00\r\x00\n\x00", "\xfe\xff\x001\x002\x00\n\x003\x004",
+	} {
+		tty := &Terminal{In: strings.NewReader(file)}
+		for _, want := range []string{"12", "34", ""} {
+			got, err := tty.Answer()
+			if err != nil {
+				t.Fatalf("%q: %v", file, err)
 			}
+			if string(got) != want {
+				t.Errorf("%q gives %q; want %q", file, got, want)
+			}
+		}
+	}
+}
+
+// A passphrase that has locked a safe must keep its bytes.
+func TestSecretOnStdinKeepsItsBytes(t *testing.T) {
+	for _, want := range []string{"gr\xfcn", " 12 34 ", "12\b34", "123456\x00"} {
+		got, err := (&Terminal{In: strings.NewReader(want + "\r\n")}).Secret("PIN")
+		if err != nil {
+			t.Fatalf("%q: %v", want, err)
+		}
+		if string(got.Reveal()) != want {
+			t.Errorf("%q gives %q", want, got.Reveal())
+		}
+	}
+}
+
+func TestSecretOnStdinInUTF16NeedsAMark(t *testing.T) {
+	for _, file := range []string{"1\x002\x00\n\x00", "\x001\x002\x00\n", "1\x00"} {
+		_, err := (&Terminal{In: strings.NewReader(file)}).Secret("PIN")
+		if !errors.Is(err, text.ErrZeroByte) {
+			t.Errorf("%q: %v", file, err)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestSecretIsRefusedWhereTextMayBeShown(t *testing.T) {
 		path := write(t, secret+body)
 		_, errPublic := ReadPublic(path, Small)
 		_, errKey := ReadSSHKey(path)
-		_, _, errList := text.Load(strings.NewReader(secret+body), Small)
+		_, errList := text.Load(strings.NewReader(secret+body), Small)
 		for _, err := range []error{errPublic, errKey, errList} {
 			if said := fmt.Sprint(err); strings.Contains(said, "madeUp") || !strings.Contains(said, "private key") && !strings.Contains(said, "the secret of") {
 				t.Errorf("%q: %v", secret, err)

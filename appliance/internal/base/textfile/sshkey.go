@@ -33,6 +33,8 @@ func ReadSSHKey(path string) ([]byte, error) {
 	if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err != nil {
 		return nil, fmt.Errorf("%s %w: it must be a line such as ssh-ed25519 AAAA…", path, ErrNoSSHKey)
 	}
+
+	line = strings.ToValidUTF8(line, "?") // the key has been parsed, so only comments are changed
 	return []byte(strings.TrimSpace(line)), nil
 }
 
@@ -40,12 +42,9 @@ const ssh2Begin = "---- BEGIN SSH2 PUBLIC KEY ----"
 
 var ssh2Key = regexp.MustCompile(`(?s)` + ssh2Begin + `(.*?)(?:---- END SSH2 PUBLIC KEY ----|$)`)
 
-// fileDebris is what "$(cat FILE)" leaves of byte-order marks and line ends. The shell drops the zero bytes of UTF-16.
-var fileDebris = strings.NewReplacer("\xff\xfe", "", "\xfe\xff", "", "\uFEFF", "", "\r\n", "\n", "\r", "\n")
-
 // ConvertSSHKeys turns each public key of RFC 4716 in a text into a line of authorized_keys, and keeps what is around it.
 func ConvertSSHKeys(s string) (converted string, err error) {
-	converted = ssh2Key.ReplaceAllStringFunc(fileDebris.Replace(s), func(block string) string {
+	converted = ssh2Key.ReplaceAllStringFunc(strings.ReplaceAll(s, "\r\n", "\n"), func(block string) string {
 		var encoded strings.Builder
 		for line := range strings.Lines(strings.ReplaceAll(ssh2Key.FindStringSubmatch(block)[1], "\\\n", "")) {
 			if !strings.Contains(line, ":") { // a header

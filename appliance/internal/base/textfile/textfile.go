@@ -1,5 +1,5 @@
-// Package textfile reads the files that a person gives to a command, whichever editor or shell has saved them: with a
-// byte-order mark, in UTF-16 or Windows-1252, and with any line ends. Every file has a limit, and no error quotes content.
+// Package textfile reads the files that a person gives to a command, whichever editor or shell has saved them: in UTF-8,
+// or in UTF-16 with a byte-order mark, and with any line ends. Every file has a limit, and no error quotes content.
 package textfile
 
 import (
@@ -18,7 +18,8 @@ import (
 // Small is the limit for configurations, policies, keys and certificates, in bytes.
 const Small = 1 << 20
 
-// Read returns the text of a file of at most limit bytes: UTF-8, with "\n" as the line end.
+// Read returns the text of a file of at most limit bytes, as text.Decode makes it. Bytes that aren't valid UTF-8 stay,
+// because they may be in a comment: the caller refuses them in the values that it uses.
 func Read(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -38,7 +39,6 @@ func ReadText(r io.Reader, name string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	decoded, _ = text.ToUTF8(decoded)
 	return decoded, nil
 }
 
@@ -100,7 +100,7 @@ func tooLargeError(name string, limit int64) error {
 var ErrNotOneLine = errors.New("must hold one line")
 
 // ReadSecret returns the one line of a file, such as a PIN, of 1 to most bytes. Blank lines around it don't count. Its spaces,
-// and bytes that aren't UTF-8, are a part of the secret. The caller clears it.
+// and bytes that aren't UTF-8, are a part of the secret, because a module or a server compares bytes. The caller clears it.
 func ReadSecret(r io.Reader, name string, most int) ([]byte, error) {
 	notOneLine := fmt.Errorf("%s %w of 1 to %d bytes", name, ErrNotOneLine, most)
 	raw, err := ReadAll(r, name, 2*int64(most)+64) // UTF-16, a mark and line ends
@@ -114,13 +114,18 @@ func ReadSecret(r io.Reader, name string, most int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	if bytes.Contains(decoded, []byte{0}) {
+		clear(decoded)
+		return nil, fmt.Errorf("%s: %w", name, text.ErrZeroByte)
+	}
+
 	line := bytes.Trim(decoded, "\n")
 	for candidate := range bytes.SplitSeq(line, []byte("\n")) {
 		if word := bytes.Trim(candidate, " \t"); len(word) > 0 && len(word) == len(bytes.Trim(decoded, " \t\n")) {
 			line = candidate // all other lines are blank
 		}
 	}
-	if len(line) == 0 || len(line) > most || bytes.ContainsAny(line, "\n\x00") {
+	if len(line) == 0 || len(line) > most || bytes.Contains(line, []byte("\n")) {
 		clear(decoded)
 		return nil, notOneLine
 	}

@@ -16,22 +16,31 @@ func write(t *testing.T, content string) string {
 	return path
 }
 
-func TestTextAndSecretsAreTheSameInEveryEncoding(t *testing.T) {
+func TestTextIsTheSameInUTF8AndUTF16(t *testing.T) {
 	for _, file := range []string{
-		"aü\n", "aü\r\n", "aü\r", "aü\r\r\n", "\ufeffaü\n", "\xff\xfea\x00\xfc\x00\r\x00\n\x00", "\xfe\xff\x00a\x00\xfc\x00\n", "a\x00\xfc\x00\n\x00",
+		"aü\n", "aü\r\n", "aü\r", "aü\r\r\n", "\ufeffaü\n", "\xff\xfea\x00\xfc\x00\r\x00\n\x00", "\xfe\xff\x00a\x00\xfc\x00\n",
 	} {
 		if got, err := Read(write(t, file), Small); string(got) != "aü\n" {
-			t.Errorf("the text %q gives %q, %v", file, got, err)
-		}
-		if got, err := ReadSecret(strings.NewReader(file), "pin", 3); string(got) != "aü" {
-			t.Errorf("the secret %q gives %q, %v", file, got, err)
+			t.Errorf("%q gives %q, %v", file, got, err)
 		}
 	}
-	if got, err := Read(write(t, "a\xfc\x80"), Small); string(got) != "aü€" {
-		t.Errorf("Windows-1252 gives %q, %v", got, err)
+}
+
+func TestReadGuessesNoEncoding(t *testing.T) {
+	const lodzInWindows1250, ivanInWindows1251 = "\xa3\xf3d\x9f", "\xc8\xe2\xe0\xed"
+	for _, want := range []string{lodzInWindows1250, ivanInWindows1251} {
+		for _, mark := range []string{"", "\ufeff"} {
+			if got, err := Read(write(t, mark+want), Small); string(got) != want {
+				t.Errorf("%q gives %q, %v", mark+want, got, err)
+			}
+		}
 	}
-	if got, err := ReadSecret(strings.NewReader(" a\xfc \n\n"), "pin", 9); string(got) != " a\xfc " {
-		t.Errorf("the bytes of a secret are changed to %q, %v", got, err)
+}
+
+func TestSSHKeyCommentMayBeInAnyEncoding(t *testing.T) {
+	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPvkrbVk8B05OZG57ih7f4Fi3TuQM9YkHyOxZRupPthR"
+	if got, err := ReadSSHKey(write(t, key+" J\xfcrgen\r\n")); string(got) != key+" J?rgen" {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 

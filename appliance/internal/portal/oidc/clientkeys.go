@@ -9,11 +9,13 @@ import (
 	"net/http"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // ClientKeys are the public keys of a client. They are read again every hour, and when a token names an unknown one. If that
@@ -64,17 +66,20 @@ func KeysIn(path string, log hclog.Logger) (*ClientKeys, error) {
 
 // load reads the JWK set, and replaces the cached keys. It skips unusable keys, as RFC 7517, Section 5, asks.
 func (k *ClientKeys) load(ctx context.Context, now time.Time) error {
-	text, err := k.read(ctx)
+	content, err := k.read(ctx)
 	if err != nil {
 		return err
 	}
 	var set struct{ Keys []json.RawMessage }
-	_ = json.Unmarshal(text, &set) // then it has no keys
+	_ = json.Unmarshal(content, &set) // then it has no keys
 	var keys []jose.JSONWebKey
 	for _, raw := range set.Keys {
 		var key jose.JSONWebKey
 		if key.UnmarshalJSON(raw) != nil || !key.IsPublic() || key.Use == "enc" {
 			continue
+		}
+		if !utf8.Valid(raw) && text.HasReplacement(key.KeyID) {
+			return fmt.Errorf("%s has a kid in another encoding: %w", k.source, text.CheckUTF8(content))
 		}
 		if public, is := key.Key.(*rsa.PublicKey); !is || public.N.BitLen() >= 2048 {
 			keys = append(keys, key)
