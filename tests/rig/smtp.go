@@ -101,6 +101,7 @@ func (s *MailServer) OAuthTable(secret string) string {
 			http.Error(w, `{"error":"invalid_client"}`, http.StatusUnauthorized)
 			return
 		}
+		w.Header().Set("Content-Type", "application/json")
 		// The token is too long for a command. aiosmtpd takes no line of more than 1,001 bytes.
 		fmt.Fprintf(w, `{"token_type":"Bearer","expires_in":3599,"access_token":"made-up%s"}`, strings.Repeat("x", 600))
 	}))

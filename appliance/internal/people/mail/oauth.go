@@ -10,17 +10,19 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
-	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/jwt"
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
+	"golang.org/x/oauth2/jwt"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/hsm/otp/text"
 )
 
 // OAuth says how the sender gets an access token without a person: with the client credentials of an application in Microsoft
@@ -36,7 +38,8 @@ const (
 	microsoftScope = "https://outlook.office365.com/.default"
 	googleScope    = "https://mail.google.com/"
 
-	maxTokenAnswer = 64 << 10
+	// maxTokenLife bounds how long a token is used, whatever its endpoint says.
+	maxTokenLife = 24 * time.Hour
 	// tokenMargin is the time before its expiry from which a token is no longer used.
 	tokenMargin = 5 * time.Minute
 )
@@ -49,8 +52,8 @@ var (
 // tokenSource gets access tokens for one mailbox, and keeps the last one.
 type tokenSource struct {
 	OAuth
-	serviceAccount *serviceAccount // nil: client credentials
-	http           *http.Client
+	serviceAccount *jwt.Config // nil: client credentials
+	transport      http.RoundTripper
 
 	token     wire.Secret
 	refreshAt time.Time
@@ -65,7 +68,7 @@ func newTokenSource(o OAuth, authorities *x509.CertPool) (_ *tokenSource, err er
 		if t.serviceAccount, err = parseServiceAccount([]byte(o.ServiceAccount.Reveal())); err != nil {
 			return nil, fmt.Errorf("service_account_file: %w", err)
 		}
-		t.TokenURL, t.Scope = cmp.Or(o.TokenURL, t.serviceAccount.tokenURL), cmp.Or(o.Scope, googleScope)
+		t.TokenURL, t.Scope = cmp.Or(o.TokenURL, t.serviceAccount.TokenURL), cmp.Or(o.Scope, googleScope)
 	case o.ClientID == "" || o.ClientSecret.IsZero() || o.Tenant == "" && o.TokenURL == "":
 		return nil, errors.New("give tenant, client_id and secret_file for Microsoft 365, or service_account_file for Google")
 	case o.Tenant != "" && !tenantPattern.MatchString(o.Tenant):
@@ -77,12 +80,9 @@ func newTokenSource(o OAuth, authorities *x509.CertPool) (_ *tokenSource, err er
 	if u, err := url.Parse(t.TokenURL); err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil {
 		return nil, errors.New("token_url: must be https://HOST/PATH")
 	}
-	t.http = &http.Client{
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
-			TLSClientConfig: &tls.Config{RootCAs: authorities, MinVersion: tls.VersionTLS12},
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the secret goes to one address
+	t.transport = &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{RootCAs: authorities, MinVersion: tls.VersionTLS12},
 	}
 	return t, nil
 }
@@ -90,76 +90,79 @@ func newTokenSource(o OAuth, authorities *x509.CertPool) (_ *tokenSource, err er
 func (t *tokenSource) forget() { t.refreshAt = time.Time{} }
 
 func (t *tokenSource) tokenFor(ctx context.Context, mailbox string) (wire.Secret, error) {
-	now := time.Now()
-	if now.Before(t.refreshAt) {
+	if time.Now().Before(t.refreshAt) {
 		return t.token, nil
 	}
-	form, err := t.requestForm(mailbox, now)
-	if err != nil {
-		return wire.Secret{}, err
+
+	transport := &tokenTransport{ctx: ctx, next: t.transport}
+	token, err := t.requestToken(ctx, transport, mailbox)
+	switch refusal, isRefusal := errors.AsType[*oauth2.RetrieveError](err); {
+	case transport.err != nil:
+		return wire.Secret{}, fmt.Errorf("asking %s: %w", t.TokenURL, transport.err)
+	case isRefusal:
+		return wire.Secret{}, t.explainRefusal(refusal)
+	case err != nil, !bearerPattern.MatchString(token.AccessToken): // the library's error may quote the answer
+		return wire.Secret{}, fmt.Errorf("%w: its answer has no valid token", errRefused)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, t.TokenURL, strings.NewReader(form.Encode()))
-	if err != nil {
-		return wire.Secret{}, err
-	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	answer, err := t.http.Do(request)
-	if err != nil {
-		return wire.Secret{}, err
-	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxTokenAnswer))
-	if err != nil {
-		return wire.Secret{}, err
-	}
-	token, life, err := t.parseAnswer(answer.StatusCode, body)
-	t.token, t.refreshAt = token, now.Add(life-tokenMargin)
-	return token, err
+
+	life := min(max(time.Until(token.Expiry), 0), maxTokenLife) // without an expiry, the token is used once
+	t.token, t.refreshAt = wire.NewSecret(token.AccessToken), time.Now().Add(life-tokenMargin)
+	return t.token, nil
 }
 
-func (t *tokenSource) requestForm(mailbox string, now time.Time) (url.Values, error) {
-	if t.serviceAccount == nil {
-		return url.Values{
-			"grant_type": {"client_credentials"}, "client_id": {t.ClientID}, "client_secret": {t.ClientSecret.Reveal()}, "scope": {t.Scope},
-		}, nil
+func (t *tokenSource) requestToken(ctx context.Context, transport http.RoundTripper, mailbox string) (*oauth2.Token, error) {
+	client := &http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the secret goes to one address
 	}
-	assertion, err := jwt.Signed(t.serviceAccount.signer).Claims(map[string]any{
-		"iss": t.serviceAccount.address, "sub": mailbox, "scope": t.Scope, "aud": t.TokenURL, "iat": now.Unix(), "exp": now.Add(time.Hour).Unix(),
-	}).Serialize()
-	return url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {assertion}}, err
+	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
+
+	if t.serviceAccount != nil {
+		account := *t.serviceAccount
+		account.Subject, account.Scopes, account.TokenURL = mailbox, []string{t.Scope}, t.TokenURL
+		return account.TokenSource(ctx).Token()
+	}
+	application := clientcredentials.Config{
+		ClientID: t.ClientID, ClientSecret: t.ClientSecret.Reveal(), TokenURL: t.TokenURL, Scopes: []string{t.Scope},
+		AuthStyle: oauth2.AuthStyleInParams,
+	}
+	return application.Token(ctx)
 }
 
-// parseAnswer reads the answer of a token endpoint: RFC 6749, Section 5.
-func (t *tokenSource) parseAnswer(status int, body []byte) (token wire.Secret, life time.Duration, err error) {
+// tokenTransport carries one request for a token. It adds what package jwt loses: the context, with its timeout, and
+// the value of the error.
+type tokenTransport struct {
+	ctx  context.Context
+	next http.RoundTripper
+	err  error
+}
+
+func (t *tokenTransport) RoundTrip(request *http.Request) (answer *http.Response, _ error) {
+	answer, t.err = t.next.RoundTrip(request.WithContext(t.ctx))
+	return answer, t.err
+}
+
+// explainRefusal replaces the library's error, which quotes the whole answer: RFC 6749, Section 5.2.
+func (t *tokenSource) explainRefusal(refusal *oauth2.RetrieveError) error {
 	var answer struct {
-		Token       string      `json:"access_token"`
-		ExpiresIn   json.Number `json:"expires_in"`
-		Error       string      `json:"error"`
-		Description string      `json:"error_description"`
+		Error       string `json:"error"`
+		Description string `json:"error_description"`
 	}
-	_ = json.Unmarshal(body, &answer) // then there is no token, and the status tells the rest
-	if status == http.StatusOK && bearerPattern.MatchString(answer.Token) {
-		seconds, _ := answer.ExpiresIn.Int64() // without it, the token is used once
-		return wire.NewSecret(answer.Token), time.Duration(min(max(seconds, 0), 86400)) * time.Second, nil
-	}
-	kind, reason := errRefused, strings.TrimSpace(answer.Error+" "+answer.Description)
-	if status == http.StatusTooManyRequests || status >= 500 {
-		kind = ErrBusy
-	}
+	_ = json.Unmarshal(refusal.Body, &answer) // then the status has to do
+	reason := strings.TrimSpace(answer.Error + " " + answer.Description)
 	if !t.ClientSecret.IsZero() {
 		reason = strings.ReplaceAll(reason, t.ClientSecret.Reveal(), "(redacted)")
 	}
-	return wire.Secret{}, 0, fmt.Errorf("%w: HTTP %d %+.300q", kind, status, reason)
+
+	kind, status := errRefused, refusal.Response.StatusCode
+	if status == http.StatusTooManyRequests || status >= 500 {
+		kind = ErrBusy
+	}
+	return fmt.Errorf("%w: HTTP %d %+.300q", kind, status, reason)
 }
 
-// serviceAccount is the key file that Google Cloud makes.
-type serviceAccount struct {
-	address, tokenURL string
-	signer            jose.Signer
-}
-
-// parseServiceAccount quotes nothing of the file.
-func parseServiceAccount(content []byte) (*serviceAccount, error) {
+// parseServiceAccount reads the key file that Google Cloud makes. It quotes nothing of the file.
+func parseServiceAccount(content []byte) (*jwt.Config, error) {
 	var file struct {
 		Type     string `json:"type"`
 		Address  string `json:"client_email"`
@@ -170,20 +173,23 @@ func parseServiceAccount(content []byte) (*serviceAccount, error) {
 	if json.Unmarshal(content, &file) != nil || file.Type != "service_account" || file.Address == "" {
 		return nil, errors.New("must be the key of a service account in JSON, as Google Cloud saves it")
 	}
+	if !utf8.Valid(content) && text.HasReplacement(file.Address, file.Key, file.KeyID, file.TokenURL) {
+		return nil, text.CheckUTF8(content)
+	}
+
+	// The library reads the key only when the first mail is sent.
 	errKey := errors.New("its private_key is damaged; make a new key")
 	block, _ := pem.Decode([]byte(file.Key))
 	if block == nil {
 		return nil, errKey
 	}
 	parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes)
-	key, isRSA := parsed.(*rsa.PrivateKey)
-	if !isRSA {
+	if _, isRSA := parsed.(*rsa.PrivateKey); !isRSA {
 		return nil, errKey
 	}
-	signingKey := jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: key, KeyID: file.KeyID}}
-	signer, err := jose.NewSigner(signingKey, new(jose.SignerOptions).WithType("JWT"))
-	if err != nil {
-		return nil, errKey
-	}
-	return &serviceAccount{address: file.Address, tokenURL: cmp.Or(file.TokenURL, "https://oauth2.googleapis.com/token"), signer: signer}, nil
+
+	return &jwt.Config{
+		Email: file.Address, PrivateKey: []byte(file.Key), PrivateKeyID: file.KeyID,
+		TokenURL: cmp.Or(file.TokenURL, "https://oauth2.googleapis.com/token"),
+	}, nil
 }

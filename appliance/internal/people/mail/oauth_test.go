@@ -1,11 +1,13 @@
 package mail
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -29,6 +31,7 @@ var (
 func startTokenEndpoint(t *testing.T, isRight func(*http.Request) bool) (url string, authorities *x509.CertPool, issued *atomic.Int32) {
 	issued, authorities = new(atomic.Int32), x509.NewCertPool()
 	endpoint := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
 		if !isRight(r) {
 			w.WriteHeader(http.StatusUnauthorized)
 			fmt.Fprintf(w, `{"error":"invalid_client","error_description":"%s is wrong"}`, r.PostFormValue("client_secret"))
@@ -94,23 +97,97 @@ func TestServiceAccountSignsIn(t *testing.T) {
 		return assertion.Claims(&key.PublicKey, &claims) == nil && claims["iss"] == "mailer@project.example" &&
 			claims["sub"] == "2fa@acme.example" && claims["scope"] == "https://mail.google.com/" && claims["aud"] == "https://"+r.Host+"/token"
 	})
-	der, _ := x509.MarshalPKCS8PrivateKey(key)
-	file, _ := json.Marshal(map[string]string{
-		"type": "service_account", "client_email": "mailer@project.example", "token_uri": url,
-		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
-	})
-	c := Config{OAuth: &OAuth{ServiceAccount: wire.NewSecret(string(file))}, Authorities: authorities}
+	c := Config{OAuth: &OAuth{ServiceAccount: formatServiceAccount(key, url)}, Authorities: authorities}
 	mustSend(t, (&provider{bearer: rightBearer}).newServer(t, c), warning)
 }
 
-func FuzzOAuthInputs(f *testing.F) {
-	f.Add([]byte(`{"access_token":"a\u0001b","expires_in":"99999999999999"}`))
+func formatServiceAccount(key *rsa.PrivateKey, tokenURL string) wire.Secret {
+	der, _ := x509.MarshalPKCS8PrivateKey(key)
+	file, _ := json.Marshal(map[string]string{
+		"type": "service_account", "client_email": "mailer@project.example", "token_uri": tokenURL,
+		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
+	})
+	return wire.NewSecret(string(file))
+}
+
+// forEachGrant runs a test with client credentials and with a service account, against an endpoint that answers so.
+func forEachGrant(t *testing.T, answer http.HandlerFunc, test func(*testing.T, *tokenSource)) {
+	endpoint := httptest.NewTLSServer(answer)
+	defer endpoint.Close()
+	authorities := x509.NewCertPool()
+	authorities.AddCert(endpoint.Certificate())
+	key, _ := rsa.GenerateKey(rand.Reader, 2048)
+
+	for name, o := range map[string]OAuth{
+		"client credentials": {ClientID: "app", ClientSecret: wire.NewSecret("hunter2"), TokenURL: endpoint.URL},
+		"service account":    {ServiceAccount: formatServiceAccount(key, endpoint.URL)},
+	} {
+		source, err := newTokenSource(o, authorities)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Run(name, func(t *testing.T) { test(t, source) })
+	}
+}
+
+func TestTokenErrorQuotesNoSecret(t *testing.T) {
+	for _, c := range []struct {
+		status int
+		body   string
+		want   error
+	}{
+		{http.StatusBadRequest, `{"error":"invalid_grant","access_token":"hunter2"}`, errRefused},
+		{http.StatusTemporaryRedirect, `hunter2`, errRefused},
+		{http.StatusTooManyRequests, `hunter2`, ErrBusy},
+		{http.StatusBadGateway, `<html>hunter2`, ErrBusy},
+		{http.StatusOK, `{"access_token":"hunter2\u0001"}`, errRefused},
+		{http.StatusOK, `{"access_token":"a","expires_in":"hunter2"}`, errRefused},
+		{http.StatusOK, `hunter2`, errRefused},
+		{http.StatusOK, `{}`, errRefused},
+	} {
+		answer := func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/elsewhere" {
+				t.Error("a redirect was followed")
+			}
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("Location", "/elsewhere")
+			w.WriteHeader(c.status)
+			fmt.Fprint(w, c.body)
+		}
+		forEachGrant(t, answer, func(t *testing.T, source *tokenSource) {
+			_, err := source.tokenFor(t.Context(), "2fa@acme.example")
+			if !errors.Is(err, c.want) || strings.Contains(err.Error(), "hunter2") {
+				t.Errorf("%d %s: %v", c.status, c.body, err)
+			}
+		})
+	}
+}
+
+func TestTokenRequestEndsWithItsContext(t *testing.T) {
+	arrived := make(chan struct{})
+	hang := func(_ http.ResponseWriter, r *http.Request) {
+		_ = r.ParseForm() // only then does the server notice a closed connection
+		arrived <- struct{}{}
+		<-r.Context().Done()
+	}
+	forEachGrant(t, hang, func(t *testing.T, source *tokenSource) {
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			<-arrived
+			cancel()
+		}()
+		if _, err := source.tokenFor(ctx, "2fa@acme.example"); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want %v", err, context.Canceled)
+		}
+	})
+}
+
+func FuzzServiceAccount(f *testing.F) {
 	f.Add([]byte(`{"type":"service_account","client_email":"a","private_key":"-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"}`))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		_, _ = parseServiceAccount(content)
-		token, life, err := new(tokenSource).parseAnswer(http.StatusOK, content)
-		if err == nil && (strings.ContainsAny(token.Reveal(), "\x01\r\n") || life < 0 || life > day) {
-			t.Errorf("%q gives a token for %v", content, life)
+		account, err := parseServiceAccount(content)
+		if err == nil && account.Email == "" {
+			t.Errorf("%q gives an account without an address", content)
 		}
 	})
 }
