@@ -70,10 +70,10 @@ lint: go-version ## Check formatting (gofumpt), go vet, staticcheck and scripts;
 fmt: go-version ## Format the code
 	$(TOOL) gofumpt -w $$(git ls-files '*.go')
 
-# The order matters: package api needs the accounts' encoders to compile, and later generators read its output.
+# The order matters: later generators read the output of package api.
 .PHONY: generate
-generate: go-version ## Write all generated files: encoders, the API's specification and client, the app, and the manual's references
-	go generate ./cluster/... ./api/... ./...
+generate: go-version ## Write all generated files: the API's specification and client, the app, and the manual's references
+	go generate ./api/... ./...
 
 ##@ Before a feature counts as finished (".ci/run full" runs these)
 

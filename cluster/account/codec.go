@@ -6,17 +6,7 @@ import (
 	"fmt"
 
 	"github.com/fxamacker/cbor/v2"
-
-	"strongroom.internal/cluster/internal/fastcbor"
 )
-
-//go:generate go run ../internal/fastcbor/generate codec_generated.go State Command
-
-var decoderLimits = fastcbor.Limits{NestedLevels: 8, ArrayElements: MaxMatches, MapPairs: 64}
-
-// encodingRoom is the initial size of an encoding buffer, in bytes. It is enough for most commands, and for an account
-// with one authenticator.
-const encodingRoom = 512
 
 var (
 	encoder = must(cbor.CoreDetEncOptions().EncMode())
@@ -25,9 +15,9 @@ var (
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
-		MaxNestedLevels:   decoderLimits.NestedLevels,
-		MaxArrayElements:  decoderLimits.ArrayElements,
-		MaxMapPairs:       decoderLimits.MapPairs,
+		MaxNestedLevels:   8,
+		MaxArrayElements:  MaxMatches,
+		MaxMapPairs:       64,
 	}.DecMode())
 )
 
@@ -38,14 +28,6 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// unmarshal decodes with a generated decoder. If that gives up, the library decodes the input, or says what is wrong with it.
-func unmarshal[T any](raw []byte, v *T, read func(*fastcbor.Reader, *T)) error {
-	if fastcbor.Decode(raw, v, decoderLimits, read) {
-		return nil
-	}
-	return decoder.Unmarshal(raw, v)
-}
-
 // Errors of the decoders. Each means that this node must stop: the data is damaged, or of another release.
 var (
 	ErrState   = errors.New("not a valid account state")
@@ -54,10 +36,7 @@ var (
 
 // EncodeState returns the canonical CBOR encoding of a state that came from Apply or DecodeState.
 func EncodeState(state *State) []byte {
-	if state == nil {
-		return must(encoder.Marshal(state)) // null
-	}
-	return appendState(make([]byte, 0, encodingRoom), state)
+	return must(encoder.Marshal(state))
 }
 
 // DecodeState decodes and validates a state of the current version, and returns ErrState for anything else. It accepts
@@ -67,7 +46,7 @@ func DecodeState(raw []byte) (*State, error) {
 	if len(raw) > MaxState {
 		return nil, fmt.Errorf("%w: %d bytes are too many", ErrState, len(raw))
 	}
-	if err := unmarshal(raw, state, readState); err != nil {
+	if err := decoder.Unmarshal(raw, state); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrState, err)
 	}
 	if state.Version != stateVersion {
@@ -85,7 +64,7 @@ func EncodeCommand(cmd *Command) []byte {
 	if err := cmd.Validate(); err != nil {
 		panic(fmt.Sprintf("encoding a command: %v", err))
 	}
-	return appendCommand(make([]byte, 0, encodingRoom), cmd)
+	return must(encoder.Marshal(cmd))
 }
 
 // DecodeCommand reads a command. It accepts only what EncodeCommand makes. Everything else is ErrCommand. An unknown
@@ -95,7 +74,7 @@ func DecodeCommand(raw []byte) (*Command, error) {
 	if len(raw) > MaxCommand {
 		return nil, fmt.Errorf("%w: %d bytes are too many", ErrCommand, len(raw))
 	}
-	if err := unmarshal(raw, cmd, readCommand); err != nil {
+	if err := decoder.Unmarshal(raw, cmd); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommand, err)
 	}
 	if err := cmd.Validate(); err != nil {
@@ -104,7 +83,7 @@ func DecodeCommand(raw []byte) (*Command, error) {
 
 	// The decoder accepts other orders of keys, longer forms of numbers and empty fields. Encoding the value again finds
 	// all of them.
-	if !bytes.Equal(raw, appendCommand(make([]byte, 0, len(raw)), cmd)) {
+	if !bytes.Equal(raw, must(encoder.Marshal(cmd))) {
 		return nil, fmt.Errorf("%w: its encoding is not canonical", ErrCommand)
 	}
 	return cmd, nil

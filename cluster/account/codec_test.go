@@ -480,7 +480,6 @@ func FuzzDecodeState(f *testing.F) {
 		f.Add(golden(f, name))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		compareDecoders(t, b, readState)
 		s, err := DecodeState(b)
 		if err != nil {
 			return
@@ -528,7 +527,6 @@ func FuzzDecodeCommand(f *testing.F) {
 	}
 	account := goldenStates["state-account"]
 	f.Fuzz(func(t *testing.T, b []byte) {
-		compareDecoders(t, b, readCommand)
 		c, err := DecodeCommand(b)
 		if err != nil {
 			return
@@ -590,5 +588,22 @@ func BenchmarkVerify(b *testing.B) {
 		run("decode state", func() { _, _ = DecodeState(state) })
 		run("apply", func() { Apply(Policy{}, s, c) })
 		run("encode state", func() { EncodeState(s) })
+	}
+}
+
+// A store reuses its buffers.
+func TestDecodedStateSharesNoMemoryWithItsInput(t *testing.T) {
+	for name := range goldenStates {
+		input := golden(t, name)
+		want := bytes.Clone(input)
+		state, err := DecodeState(input)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+
+		clear(input)
+		if !bytes.Equal(EncodeState(state), want) {
+			t.Errorf("%s has changed with its input", name)
+		}
 	}
 }

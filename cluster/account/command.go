@@ -124,7 +124,7 @@ type Command struct {
 type RequestID [16]byte
 
 // kind is the interface that each kind of command implements, in the file of its noun. To add a kind, write its struct
-// with these methods, add it to Command and to kinds, and run make generate.
+// with these methods, and add it to Command and to kinds.
 type kind interface {
 	// operationName is its name in log entries. The names are signed: never change one.
 	operationName() string

@@ -23,7 +23,7 @@
 //	apply.go       Apply: the checks that come first for every command, and the helpers that build a Decision
 //	command.go     Command, and the methods that each kind of command has
 //	decision.go    outcomes, results and log entries
-//	state.go       what is stored of an account; codec.go encodes states and commands, with codec_generated.go
+//	state.go       what is stored of an account; codec.go encodes states and commands
 //	policy.go      a tenant's policy; its parts are in the files *_policy.go
 //	limits.go      every bound, with its reason
 //	levels.go      the feature level from which each rule holds
