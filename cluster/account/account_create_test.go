@@ -17,7 +17,7 @@ func TestAnEnrolmentThatCreatesItsAccountDoesWhatTwoCommandsDo(t *testing.T) {
 	for name, policy := range map[string]Policy{"plain": {}, "managed": {ManagedPolicy: ManagedPolicy{Managed: true}}} {
 		for _, guessed := range []bool{false, true} {
 			w := newWorld(t)
-			policy.Level, w.policy.Level = 4, 4
+			policy.Level = NewestLevel
 			if guessed {
 				w.want(Wrong, w.verify())
 			}
@@ -49,8 +49,7 @@ func TestAnEnrolmentThatCreatesItsAccountDoesWhatTwoCommandsDo(t *testing.T) {
 
 func TestAnEnrolmentThatIsRefusedCreatesNoAccount(t *testing.T) {
 	w := newWorld(t)
-	w.want(NotFound, w.creating()) // below level 4
-	w.policy.Level, w.policy.AllowImport = 4, false
+	w.policy.AllowImport = false
 	c := w.creating()
 	c.Enrol.Door, c.Enrol.Credential.Kind, c.Enrol.Credential.PublicKey = ImportedDoor, Authenticator, nil
 	w.want(RefusedByPolicy, c)

@@ -5,15 +5,21 @@ import (
 	"testing"
 )
 
-func strict(c *Command) *Command { c.Strict = true; return c }
-
 func (w *world) delete(signIn string) *Command {
-	return strict(w.commandOf(func(c *Command) { c.Delete = &Delete{SignIn: signIn} }))
+	return w.commandOf(func(c *Command) { c.Delete = &Delete{SignIn: signIn} })
+}
+
+// waitAndApply asks for a removal without a proof, and again when its wait is over.
+func (w *world) waitAndApply(removal *Command) {
+	w.t.Helper()
+	w.now = w.want(NotYet, removal).RetryAt
+	removal.Time = w.now
+	w.want(Done, removal)
 }
 
 // another is a device that a front-end adds on its own.
 func (w *world) another(id, signIn string) *Command {
-	c := strict(w.device(id))
+	c := w.device(id)
 	c.Enrol.Guarded, c.Enrol.SignIn = true, signIn
 	return c
 }
@@ -62,8 +68,6 @@ func TestDeletingAnAccountWithAFactorTakesAWait(t *testing.T) {
 	}
 	w := ann(t)
 	w.want(Done, w.delete("")) // there is nothing to prove it with
-	w = ann(t, "phone")
-	w.want(Done, w.commandOf(func(c *Command) { c.Delete = &Delete{} })) // by a release that didn't know the rule
 }
 
 func TestEverybodyIsToldOfARemoval(t *testing.T) {
@@ -113,18 +117,18 @@ func TestASignInStopsARemoval(t *testing.T) {
 
 func TestTheLastFactorGoesAfterAWait(t *testing.T) {
 	w := holder(t, "phone", "tablet")
-	w.want(Done, strict(w.remove("tablet")))
-	r := w.want(NotYet, strict(w.remove("phone")))
+	w.want(Done, w.remove("tablet"))
+	r := w.want(NotYet, w.remove("phone"))
 	w.want(Accepted, w.verify(w.current("phone"))) // it goes on working, and this stops the removal
 	w.now += minute
-	r = w.want(NotYet, strict(w.remove("phone")))
+	r = w.want(NotYet, w.remove("phone"))
 	w.now = r.RetryAt
-	w.want(Done, strict(w.remove("phone")))
+	w.want(Done, w.remove("phone"))
 	w.want(Done, w.another("new", ""))
 
 	w = holder(t, "phone")
 	w.signsIn("s1", ForChange)
-	c := strict(w.remove("phone"))
+	c := w.remove("phone")
 	c.Remove.SignIn = "s1"
 	w.want(Done, c)
 	w.want(Done, w.another("new", ""))
@@ -141,12 +145,12 @@ func TestAnAccountStaysClosedAfterItsLastFactorWasLost(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			w := holder(t, "phone")
 			since := len(w.notices)
-			w.want(Done, strict(lose(w)))
+			w.want(Done, lose(w))
 			w.want(Wrong, w.verify(w.current("phone")))
 			if list := w.told(since, NoticeRemovalStarted); len(list) != 1 || !slices.Equal(list[0].Devices, []string{"phone"}) {
 				t.Errorf("the device is told %+v", list)
 			}
-			phone := strict(w.addPhone("p1", "+14155550101"))
+			phone := w.addPhone("p1", "+14155550101")
 			phone.AddPhone.Guarded = true
 			w.want(StepUp, phone)
 			w.want(StepUp, w.another("new", ""))
@@ -155,10 +159,21 @@ func TestAnAccountStaysClosedAfterItsLastFactorWasLost(t *testing.T) {
 			w.want(Done, w.another("new", ""))
 		})
 	}
+}
+
+// The finder of a lost device may have given the step-up.
+func TestStepUpReplacesTheLastFactorAfterAPasswordChangeButNotAfterALoss(t *testing.T) {
 	w := holder(t, "phone")
 	w.signsIn("s1", ForChange)
-	w.want(Done, strict(w.lose("phone", false)))
+	w.want(Done, w.changePassword(ChangePassword{Security: true, SignIn: "s1"}))
 	w.want(Done, w.another("new", "s1"))
+
+	w = holder(t, "phone")
+	w.signsIn("s1", ForChange)
+	loss := w.lose("phone", false)
+	loss.Lose.SignIn = "s1"
+	w.want(Done, loss)
+	w.want(StepUp, w.another("new", "s1"))
 }
 
 // A front-end sees the last two digits of a phone number. It must not find the others by trying to add each number.
@@ -167,7 +182,7 @@ func TestNobodyLearnsAPhoneNumberByGuessing(t *testing.T) {
 	w.phone("p1", "+14155550101")
 	w.now += hour
 	add := func(number, signIn string) *Command {
-		c := strict(w.addPhone("p9", number))
+		c := w.addPhone("p9", number)
 		c.AddPhone.Guarded, c.AddPhone.SignIn = true, signIn
 		return c
 	}
@@ -183,7 +198,7 @@ func TestEveryFactorGuardsAnAccount(t *testing.T) {
 	w.want(Done, w.create())
 	w.want(Done, w.enrolKind(Authenticator, "app"))
 	w.want(StepUp, w.another("mine", ""))
-	w.want(StepUp, strict(w.enrolSteps(true, stepPhone("mine", "+14155550120"))))
+	w.want(StepUp, w.enrolSteps(true, stepPhone("mine", "+14155550120")))
 	w = ann(t)
 	w.phone("p1", "+14155550101")
 	w.want(Done, w.another("phone", "")) // one after the other, as people do
@@ -191,7 +206,7 @@ func TestEveryFactorGuardsAnAccount(t *testing.T) {
 	w.phone("p1", "+14155550101")
 	w.now += DefaultStepUpMinutes * minute
 	w.want(StepUp, w.another("mine", ""))
-	c := strict(w.protectNew("mine", "macOS", "15.1"))
+	c := w.protectNew("mine", "macOS", "15.1")
 	c.Protect.Guarded = true
 	w.want(StepUp, c)
 }
@@ -212,7 +227,7 @@ func TestTheOwnerStopsARemovalWhileTheAccountIsLocked(t *testing.T) {
 		"with the link, as the device was reported as lost": {
 			func(w *world) {
 				w.want(Done, w.enrolKind(Authenticator, "app"))
-				w.want(Done, strict(w.lose("mac", false)))
+				w.want(Done, w.lose("mac", false))
 			},
 			func(w *world, n Notice) {
 				for range 100 { // tries are free, so nobody can use them up
@@ -240,7 +255,7 @@ func TestTheOwnerStopsARemovalWhileTheAccountIsLocked(t *testing.T) {
 
 	w := holder(t, "mac") // without a factor, the account has to stay closed
 	since := len(w.notices)
-	w.want(Done, strict(w.lose("mac", false)))
+	w.want(Done, w.lose("mac", false))
 	first := w.told(since, NoticeRemovalStarted)[0]
 	w.now = first.Ready - minute
 	w.want(Done, veto(w, first.Link, true))
@@ -272,39 +287,41 @@ func TestTheOwnerStopsARecoveryWhoseCodesAreUsedUp(t *testing.T) {
 
 // The new device was told of no wait. So a wait that began before must not let anybody take it away at once.
 func TestTheFirstFactorEndsTheWaitsThatBeganBefore(t *testing.T) {
-	for level, want := range map[uint32]struct{ removal, recovery Outcome }{1: {Done, Done}, 2: {NotYet, Ended}} {
-		w := holder(t, "old")
-		w.policy.Level = level
-		w.want(Done, strict(w.lose("old", false)))
-		w.now += 7 * day
-		w.want(Done, w.another("new", ""))
-		w.now += 13 * day
-		w.want(want.removal, w.delete(""))
+	holder(t, "old").deleteAfterANewFirstFactor(NotYet)
+	ann(t).claimRecoveryAfterAFirstFactor(Ended)
+}
 
-		w = ann(t)
-		w.policy.Level, w.policy.Recovery = level, recoverable
-		w.want(Done, w.recover("r1")) // there is nobody to tell
-		w.now += 14 * day
-		w.want(Done, w.another("first", ""))
-		w.apply(w.says(EmailEvidence))
-		w.want(want.recovery, w.claim())
-	}
+// deleteAfterANewFirstFactor loses the only device "old", waits, adds another one, and deletes the account.
+func (w *world) deleteAfterANewFirstFactor(want Outcome) {
+	w.want(Done, w.lose("old", false))
+	w.now += 7 * day
+	w.want(Done, w.another("new", ""))
+	w.now += 13 * day
+	w.want(want, w.delete(""))
+}
+
+// claimRecoveryAfterAFirstFactor starts a recovery of an account without a factor, waits, adds one, and claims it.
+func (w *world) claimRecoveryAfterAFirstFactor(want Outcome) {
+	w.policy.Recovery = recoverable
+	w.want(Done, w.recover("r1")) // there is nobody to tell
+	w.now += 14 * day
+	w.want(Done, w.another("first", ""))
+	w.apply(w.says(EmailEvidence))
+	w.want(want, w.claim())
 }
 
 func TestManagedDeletionWaitsDuringAnImport(t *testing.T) {
 	for name, c := range map[string]struct {
-		level                uint32
 		isManaged, hasFactor bool
 		want                 Outcome
 	}{
-		"managed":          {8, true, true, NotYet},
-		"never enrolled":   {8, true, false, Done},
-		"not managed":      {8, false, true, Done},
-		"an older command": {7, true, true, Done},
+		"managed":        {true, true, NotYet},
+		"never enrolled": {true, false, Done},
+		"not managed":    {false, true, Done},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.policy.Level, w.policy.Managed, w.policy.OpenEnrolment = c.level, c.isManaged, true
+			w.policy.Managed, w.policy.OpenEnrolment = c.isManaged, true
 			w.want(Done, w.create())
 			if c.hasFactor {
 				w.want(Done, w.device("phone"))
@@ -318,7 +335,7 @@ func TestManagedDeletionWaitsDuringAnImport(t *testing.T) {
 			w.signsIn("back", ForBrowser)
 
 			// A wrongly imported token can still be removed at once, but that is no way around the wait.
-			w.want(Done, strict(w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "phone"} })))
+			w.want(Done, w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "phone"} }))
 			w.want(NotYet, w.delete(""))
 			w.now += 7 * day
 			w.want(Done, w.delete(""))

@@ -30,9 +30,9 @@ type applicationWorld struct {
 
 var backupCodeMAC = knownBy("backup code")
 
-func newApplicationWorld(t *testing.T, level uint32) *applicationWorld {
+func newApplicationWorld(t *testing.T) *applicationWorld {
 	w := &applicationWorld{world: newSessionWorld(t)}
-	w.policy.Level, w.policy.Managed, w.state.Management.From = level, true, w.now
+	w.policy.Managed, w.state.Management.From = true, w.now
 
 	w.verified("first")
 	w.want(Done, w.trustBrowser("laptop", "cookie", "first"))
@@ -94,71 +94,71 @@ func (w *applicationWorld) trustBrowserAgain() []string {
 	return w.run(Done, w.trustBrowser("renewed", "cookie", "again"))
 }
 
+const untilBrowsersExpire = (DefaultBrowserDays + 1) * dayLength
+
+var allApplications = []string{"phone", "tablet", BackupCodesID, PassID, "laptop"}
+
+// logoutCases are events in an applicationWorld, and the applications that each logs out.
+var logoutCases = map[string]struct {
+	act  func(*applicationWorld) []string
+	want []string
+}{
+	"a veto of the pass": {want: []string{PassID}, act: func(w *applicationWorld) []string {
+		veto := &Veto{Link: w.state.passVetoLink(w.now), Matched: true}
+		return w.run(Done, w.commandOf(func(c *Command) { c.Veto = veto }))
+	}},
+	"a second pass": {want: []string{PassID}, act: func(w *applicationWorld) []string {
+		return w.run(Done, w.issuePass())
+	}},
+	"new backup codes": {want: []string{BackupCodesID}, act: func(w *applicationWorld) []string {
+		return w.run(Done, w.makeBackupCodes("first"))
+	}},
+	"an erased device": {want: allApplications, act: func(w *applicationWorld) []string {
+		return w.run(Done, w.lose("tablet", true))
+	}},
+	"the revocation of an expired browser": {
+		want: []string{"laptop"},
+		act: func(w *applicationWorld) []string {
+			w.now += untilBrowsersExpire
+			return w.run(Done, w.endTrust(EndTrust{Browser: "laptop"}))
+		},
+	},
+	"the revocation of a browser that was trusted again": {
+		want: []string{"laptop"},
+		act: func(w *applicationWorld) []string {
+			w.trustBrowserAgain()
+			return w.run(Done, w.endTrust(EndTrust{Browser: "renewed"}))
+		},
+	},
+
+	"a browser is trusted again": {act: (*applicationWorld).trustBrowserAgain},
+	"an expired browser returns": {act: func(w *applicationWorld) []string {
+		w.now += untilBrowsersExpire
+		return w.run(Expired, w.checkBrowser("laptop", "cookie", w.number("laptop")))
+	}},
+	"an expired browser makes way for another": {act: func(w *applicationWorld) []string {
+		w.now += untilBrowsersExpire
+		w.verified("later")
+		return w.run(Done, w.trustBrowser("desktop", "another cookie", "later"))
+	}},
+	"the last backup code is used": {act: func(w *applicationWorld) []string {
+		attempt := &VerifyBackupCode{MAC: backupCodeMAC}
+		return w.run(Accepted, w.commandOf(func(c *Command) { c.VerifyBackupCode = attempt }))
+	}},
+}
+
 func TestLogoutsFollowTheEffectOfACommand(t *testing.T) {
-	const untilBrowsersExpire = (DefaultBrowserDays + 1) * dayLength
-	all := []string{"phone", "tablet", BackupCodesID, PassID, "laptop"}
-
-	tests := map[string]struct {
-		act                func(*applicationWorld) []string
-		atLevel8, atLevel9 []string
-	}{
-		"a veto of the pass": {atLevel9: []string{PassID}, act: func(w *applicationWorld) []string {
-			veto := &Veto{Link: w.state.passVetoLink(w.now), Matched: true}
-			return w.run(Done, w.commandOf(func(c *Command) { c.Veto = veto }))
-		}},
-		"a second pass": {atLevel9: []string{PassID}, act: func(w *applicationWorld) []string {
-			return w.run(Done, w.issuePass())
-		}},
-		"new backup codes": {atLevel9: []string{BackupCodesID}, act: func(w *applicationWorld) []string {
-			return w.run(Done, w.makeBackupCodes("first"))
-		}},
-		"an erased device": {atLevel8: all, atLevel9: all, act: func(w *applicationWorld) []string {
-			return w.run(Done, w.lose("tablet", true))
-		}},
-		"the revocation of an expired browser": {
-			atLevel8: []string{"laptop"}, atLevel9: []string{"laptop"},
-			act: func(w *applicationWorld) []string {
-				w.now += untilBrowsersExpire
-				return w.run(Done, w.endTrust(EndTrust{Browser: "laptop"}))
-			},
-		},
-		"the revocation of a browser that was trusted again": {
-			atLevel9: []string{"laptop"},
-			act: func(w *applicationWorld) []string {
-				w.trustBrowserAgain()
-				return w.run(Done, w.endTrust(EndTrust{Browser: "renewed"}))
-			},
-		},
-
-		"a browser is trusted again": {act: (*applicationWorld).trustBrowserAgain},
-		"an expired browser returns": {act: func(w *applicationWorld) []string {
-			w.now += untilBrowsersExpire
-			return w.run(Expired, w.checkBrowser("laptop", "cookie", w.number("laptop")))
-		}},
-		"an expired browser makes way for another": {act: func(w *applicationWorld) []string {
-			w.now += untilBrowsersExpire
-			w.verified("later")
-			return w.run(Done, w.trustBrowser("desktop", "another cookie", "later"))
-		}},
-		"the last backup code is used": {act: func(w *applicationWorld) []string {
-			attempt := &VerifyBackupCode{MAC: backupCodeMAC}
-			return w.run(Accepted, w.commandOf(func(c *Command) { c.VerifyBackupCode = attempt }))
-		}},
-	}
-
-	for name, test := range tests {
+	for name, test := range logoutCases {
 		t.Run(name, func(t *testing.T) {
-			for level, want := range map[uint32][]string{8: test.atLevel8, 9: test.atLevel9} {
-				if got := test.act(newApplicationWorld(t, level)); !slices.Equal(got, want) {
-					t.Errorf("level %d logs out %q, want %q", level, got, want)
-				}
+			if got := test.act(newApplicationWorld(t)); !slices.Equal(got, test.want) {
+				t.Errorf("logged out: %q, want %q", got, test.want)
 			}
 		})
 	}
 }
 
 func TestNewBackupCodesSpareTheApplicationsOfTheSessionThatMakesThem(t *testing.T) {
-	w := newApplicationWorld(t, levelLogoutsFollowProofs)
+	w := newApplicationWorld(t)
 	key := newHeldKey("owner", SessionSSO)
 	w.signInWithBackupCode(key)
 	w.addApplication(ApplicationSession{SID: "owner", Session: key.keyID, Credential: BackupCodesID})
@@ -170,7 +170,7 @@ func TestNewBackupCodesSpareTheApplicationsOfTheSessionThatMakesThem(t *testing.
 }
 
 func TestNewBackupCodesEndApplicationsThatHavePassedToAnotherSession(t *testing.T) {
-	w := newApplicationWorld(t, levelLogoutsFollowProofs)
+	w := newApplicationWorld(t)
 	successor := w.openSession("tablet", hourOfSSO)
 	w.addApplication(ApplicationSession{SID: "passed", Session: successor.keyID, Credential: BackupCodesID})
 	w.addApplication(ApplicationSession{SID: "bystander", Session: successor.keyID, Credential: "tablet"})
@@ -181,7 +181,7 @@ func TestNewBackupCodesEndApplicationsThatHavePassedToAnotherSession(t *testing.
 }
 
 func TestEndOfAReplacedSessionLogsOutOnlyWhatItHasOpened(t *testing.T) {
-	w := newApplicationWorld(t, levelLogoutsFollowProofs)
+	w := newApplicationWorld(t)
 	signIn := func() heldKey {
 		key := w.openSession("phone", hourOfSSO)
 		issue := w.grantToken(key)
@@ -203,7 +203,7 @@ func TestEndOfAReplacedSessionLogsOutOnlyWhatItHasOpened(t *testing.T) {
 }
 
 func TestExpiredSessionKeepsItsApplicationsWhenAnotherCredentialEnds(t *testing.T) {
-	w := newApplicationWorld(t, levelLogoutsFollowProofs)
+	w := newApplicationWorld(t)
 	session := w.openSession("phone", hourOfSSO)
 	w.addApplication(ApplicationSession{SID: "bystander", Session: session.keyID, Credential: "phone"})
 
@@ -214,7 +214,7 @@ func TestExpiredSessionKeepsItsApplicationsWhenAnotherCredentialEnds(t *testing.
 }
 
 func TestOrdinarySignInReadsNoApplications(t *testing.T) {
-	w := newApplicationWorld(t, levelLogoutsFollowProofs)
+	w := newApplicationWorld(t)
 	for _, cmd := range []*Command{
 		w.begin("ordinary"),
 		w.verify(w.current("phone")),
@@ -227,16 +227,19 @@ func TestOrdinarySignInReadsNoApplications(t *testing.T) {
 	}
 }
 
-func TestNewBackupCodesRevokeOnlyTheBrowsersThatAnOldCodeHasTrusted(t *testing.T) {
-	for level, isRevoked := range map[uint32]bool{8: false, levelNewCodesEndDependants: true} {
-		w := newApplicationWorld(t, level)
-		thief := newHeldKey("thief", SessionSSO)
-		w.signInWithBackupCode(thief)
-		w.run(Done, thief.signStepUp(w.trustBrowser("stolen", "another cookie", thief.signIn)))
+// trustBrowserWithBackupCode adds the trusted browser "stolen".
+func (w *applicationWorld) trustBrowserWithBackupCode() {
+	thief := newHeldKey("thief", SessionSSO)
+	w.signInWithBackupCode(thief)
+	w.run(Done, thief.signStepUp(w.trustBrowser("stolen", "another cookie", thief.signIn)))
+}
 
-		w.run(Done, w.makeBackupCodes("first"))
-		if (w.state.Browser("stolen") == nil) != isRevoked || w.state.Browser("laptop") == nil {
-			t.Errorf("level %d keeps %+v", level, w.state.Browsers.List)
-		}
+func TestNewBackupCodesRevokeOnlyTheBrowsersThatAnOldCodeHasTrusted(t *testing.T) {
+	w := newApplicationWorld(t)
+	w.trustBrowserWithBackupCode()
+
+	w.run(Done, w.makeBackupCodes("first"))
+	if w.state.Browser("stolen") != nil || w.state.Browser("laptop") == nil {
+		t.Errorf("the browsers are %+v", w.state.Browsers.List)
 	}
 }

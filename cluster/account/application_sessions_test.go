@@ -44,15 +44,12 @@ func TestUnreachableApplicationsAreNamedOnceAndForAMonth(t *testing.T) {
 	}
 }
 
-func TestApplicationsAreRecordedOnlyFromTheirLevel(t *testing.T) {
+func TestTokenRecordsItsApplication(t *testing.T) {
 	w := newSessionWorld(t)
 	cmd := w.grantToken(w.openSession("phone", hourOfSSO))
 
-	for level, want := range map[uint32]bool{LevelLogouts - 1: false, LevelLogouts: true} {
-		w.policy.Level = level
-		if decision := Apply(w.policy, w.state, cmd); decision.AffectsApplications(w.policy, w.state, cmd) != want {
-			t.Errorf("level %d: recorded is not %t", level, want)
-		}
+	if decision := Apply(w.policy, w.state, cmd); !decision.AffectsApplications(w.policy, w.state, cmd) {
+		t.Error("the application isn't recorded")
 	}
 }
 

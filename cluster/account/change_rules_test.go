@@ -2,12 +2,10 @@ package account
 
 import "testing"
 
-func TestChangeRulesWaitForTheirLevel(t *testing.T) {
-	for level, want := range map[uint32]Outcome{LevelEnforcedStepUps - 1: Done, LevelEnforcedStepUps: StepUp} {
-		w := ann(t, "phone", "tablet")
-		w.policy.Level, w.policy.EnforceStepUps = level, true
-		w.want(want, w.remove("tablet"))
-	}
+func TestRemovalOfAFactorNeedsAStepUpUnderChangeRules(t *testing.T) {
+	w := ann(t, "phone", "tablet")
+	w.policy.EnforceStepUps = true
+	w.want(StepUp, w.remove("tablet"))
 }
 
 func TestRemovalLeavesAWorkingFactor(t *testing.T) {
@@ -19,7 +17,9 @@ func TestRemovalLeavesAWorkingFactor(t *testing.T) {
 	suspended := func(id string) []Suspension { return []Suspension{{id, start}} }
 	passkeyOf := func(party string) Passkeys { return Passkeys{List: []Passkey{{ID: "key", RPID: party}}} }
 	webApp := Credential{ID: "other", Kind: Device, Platform: "web"}
-	policy := Policy{PasskeyPolicy: PasskeyPolicy{PasskeyRPID: rpID}, WebPolicy: WebPolicy{NoWebDevices: true}}
+	policy := Policy{
+		Level: NewestLevel, PasskeyPolicy: PasskeyPolicy{PasskeyRPID: rpID}, WebPolicy: WebPolicy{NoWebDevices: true},
+	}
 
 	for rest, c := range map[string]struct {
 		state  State
@@ -52,7 +52,7 @@ func TestRemovalLeavesAWorkingFactor(t *testing.T) {
 
 func TestRecoveryWorksUnderChangeRules(t *testing.T) {
 	w := newManagedWorld(t)
-	w.policy.Level, w.policy.EnforceStepUps = LevelEnforcedStepUps, true
+	w.policy.EnforceStepUps = true
 	w.suspend("phone", false)
 
 	w.want(Done, w.recover("r1"))
@@ -67,6 +67,6 @@ func TestLinkTurnsProtectionOffUnderChangeRules(t *testing.T) {
 	w.phone("mobile", "+14155550101")
 	w.want(Done, w.protect("phone"))
 
-	w.policy.Level, w.policy.EnforceStepUps = LevelEnforcedStepUps, true
+	w.policy.EnforceStepUps = true
 	w.want(Done, w.undo(true))
 }

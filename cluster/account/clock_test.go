@@ -10,9 +10,10 @@ import (
 // setClocksBack corrects the clocks, and checks that the adjusted state is valid and the stored one is untouched.
 func (w *world) setClocksBack(by Time) {
 	w.t.Helper()
+	correction := ClockCorrection{Number: w.state.ClockCorrections + 1, From: w.now, To: w.now - by}
 	w.now -= by
 	stored := EncodeState(w.state)
-	next := w.state.CorrectClock(ClockCorrection{Number: w.state.ClockCorrections + 1, To: w.now})
+	next := w.state.CorrectClock(correction)
 	if err := next.validate(); err != nil || !bytes.Equal(stored, EncodeState(w.state)) {
 		w.t.Fatalf("the correction has changed the stored state, or made an invalid one: %v", err)
 	}
@@ -25,7 +26,6 @@ func TestClockCorrectionLetsEveryFactorSignIn(t *testing.T) {
 	w := holder(t, "phone")
 	w.phone("mobile", "+14155550100")
 	w.want(Done, w.enrol("app", totp6))
-	w.policy.Level = 8
 	used := w.current("app")
 	w.want(Accepted, w.verify(used))
 	signInBySMS := func(id string) {
@@ -58,7 +58,6 @@ func TestClockCorrectionLetsEveryFactorSignIn(t *testing.T) {
 
 func TestClockCorrectionLeavesUnusedAccountsAlone(t *testing.T) {
 	w := holder(t, "phone")
-	w.policy.Level = 8
 	session := w.openSession("phone", SessionUse{Kind: SessionSSO, Minutes: 10})
 	w.now += clockError
 	w.setClocksBack(clockError)
@@ -91,7 +90,7 @@ func TestClockCorrectionShortensNoWaitAndRevivesNothing(t *testing.T) {
 		Pass:         Pass{Added: start, From: start, Expires: past},
 		AppPasswords: AppPasswords{List: []AppPassword{{Expires: past}, {Expires: future}, {}}},
 	}
-	next := prev.CorrectClock(ClockCorrection{Number: 1, To: start})
+	next := prev.CorrectClock(ClockCorrection{Number: 1, From: prev.Time, To: start})
 
 	for name, times := range map[string][2]Time{
 		"removal":                {next.Removable, past},
@@ -118,7 +117,7 @@ func TestClockCorrectionProlongsNothingThatWasIssuedDuringTheError(t *testing.T)
 		Invitation: Invitation{From: issued, Expires: issued + hour},
 		Pass:       Pass{Added: issued, From: issued, Expires: issued + hour},
 	}
-	next := prev.CorrectClock(ClockCorrection{Number: 1, To: start})
+	next := prev.CorrectClock(ClockCorrection{Number: 1, From: prev.Time, To: start})
 
 	if next.Pass.Expires != 0 || next.Invitation.From != start || next.Invitation.Expires != start+hour-minute {
 		t.Errorf("the pass is %+v, and the invitation %+v", next.Pass, next.Invitation)
@@ -171,7 +170,6 @@ func TestClockCorrectionCountsTheTimeInWhichAnAccountWasUnused(t *testing.T) {
 func TestClockCorrectionsLetEachTicketWorkExactlyOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := ann(t, "app")
-		w.policy.Level = 8
 		var used []Ticket
 
 		for id := range 20 {
@@ -201,7 +199,6 @@ func TestClockCorrectionsLetEachTicketWorkExactlyOnce(t *testing.T) {
 func TestClockCorrectionEndsAFullListOfTickets(t *testing.T) {
 	const count, wrongTime = 2 * MaxTickets, start + clockError
 	w := ann(t, "app")
-	w.policy.Level = 8
 	w.now = wrongTime
 	for id := range count {
 		w.want(Done, w.spend(id, wrongTime+Time(id), "browser", true))
@@ -221,16 +218,17 @@ func TestClockCorrectionEndsAFullListOfTickets(t *testing.T) {
 	}
 }
 
-func TestDroppedTicketsAreRecordedFromTheirLevelOnAndForAWeek(t *testing.T) {
-	for level, want := range map[uint32]int{levelDroppedTickets - 1: 0, levelDroppedTickets: 7} {
-		w := ann(t, "app")
-		w.policy.Level = level
-		for id := range 10 {
-			w.now += day
-			w.want(Done, w.spend(id, w.now, "", false))
-		}
-		if got := len(w.state.Tickets.Dropped); got != want {
-			t.Errorf("level %d records %d tickets, want %d", level, got, want)
-		}
+func (w *world) spendOneTicketADay(days int) {
+	for id := range days {
+		w.now += day
+		w.want(Done, w.spend(id, w.now, "", false))
+	}
+}
+
+func TestDroppedTicketsAreRecordedForAWeek(t *testing.T) {
+	w := ann(t, "app")
+	w.spendOneTicketADay(10)
+	if got := len(w.state.Tickets.Dropped); got != 7 {
+		t.Errorf("%d tickets are recorded, want 7", got)
 	}
 }

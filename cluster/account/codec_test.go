@@ -451,7 +451,7 @@ func TestLargestFits(t *testing.T) {
 		c.Begin.Device, c.Begin.Place = NewDevice{long, long, long, long, long}, Place{Label: long, Latitude: 90_00, Longitude: 180_00, Accuracy: 1<<16 - 1}
 		w.want(Done, c)
 	}
-	w.policy.AllowTwoStepImport = true
+	w.policy.AllowTwoStepImport, w.policy.OpenEnrolment = true, true
 	steps := w.enrolSteps(true)
 	for i := range byte(MaxStepPhones) {
 		p := stepPhone(strings.Repeat(string(rune('A'+i)), MaxID), "+12345678901234"+string(rune('0'+i)))
@@ -535,7 +535,10 @@ func FuzzDecodeCommand(f *testing.F) {
 			t.Errorf("%x comes back as %x", b, again)
 		}
 		for _, s := range []*State{nil, account, goldenStates["state-phantom"]} {
-			w := &world{t: t, state: s, policy: Policy{AllowImport: true, AllowReveal: true}}
+			if s == nil && c.Throttled != 0 { // the phantom gets no time, so Readable refuses the decision
+				continue
+			}
+			w := &world{t: t, state: s, policy: Policy{AllowImport: true, AllowReveal: true, Level: NewestLevel}}
 			w.apply(c)
 		}
 	})
@@ -580,13 +583,13 @@ func BenchmarkVerify(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			d := Apply(Policy{}, s, c)
+			d := Apply(Policy{Level: NewestLevel}, s, c)
 			d.SetEntry(1 << 30)
 			EncodeState(d.Next)
 		})
 		run("decode command", func() { _, _ = DecodeCommand(command) })
 		run("decode state", func() { _, _ = DecodeState(state) })
-		run("apply", func() { Apply(Policy{}, s, c) })
+		run("apply", func() { Apply(Policy{Level: NewestLevel}, s, c) })
 		run("encode state", func() { EncodeState(s) })
 	}
 }

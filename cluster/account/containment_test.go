@@ -29,7 +29,7 @@ func TestManualHasTheContainmentTable(t *testing.T) {
 		eventSignOutEverywhere:       `"Sign out everywhere"`,
 	}
 	describe := func(e effect) string {
-		if e.endsUnder(Policy{Level: LevelContainment}) {
+		if e.endsUnder(Policy{Level: NewestLevel}) {
 			return "**revoked**"
 		}
 		return map[effect]string{isKept: "kept", isPaused: "paused", endsAtNextUse: "**revoked** at their next use"}[e]
@@ -54,11 +54,17 @@ type stockedWorld struct {
 	session heldKey
 }
 
-const allAccess = "session browser app-password recovery"
+const (
+	allAccess    = "session browser app-password recovery"
+	pausedAccess = "browser app-password"
+)
 
-func newStockedWorld(t *testing.T, level uint32) stockedWorld {
-	w := stockedWorld{world: newSessionWorld(t)}
-	w.policy.Level, w.policy.AllowAppPasswords, w.policy.Recovery.Allow = level, true, true
+func newStockedWorld(t *testing.T) stockedWorld { return stock(newSessionWorld(t)) }
+
+// stock adds one of each kind of access to a session world.
+func stock(empty *world) stockedWorld {
+	w := stockedWorld{world: empty}
+	w.policy.AllowAppPasswords, w.policy.Recovery.Allow = true, true
 	w.verified("first")
 	w.want(Done, w.trustBrowser("laptop", "a cookie", "first"))
 	w.want(Done, w.createAppPassword("mail", "a password"))
@@ -111,11 +117,7 @@ func (w stockedWorld) play(events string) {
 		"sign-out": func() { send(func(c *Command) { c.EndSession = &EndSession{Session: "all"} }) },
 
 		"new app password": func() { w.want(Done, w.createAppPassword("mail", "another password")) },
-		"upgrade":          func() { w.policy.Level = LevelContainment },
-		"restore": func() {
-			doubts := w.policy.Level >= LevelLostWarnings
-			w.state = w.state.Enter(Epoch{Number: 2, Gap: w.now, DoubtsPasswordChanges: doubts})
-		},
+		"restore":          func() { w.state = w.state.Enter(newEpoch(2, w.now)) },
 		"idle week":        func() { w.now += 7 * 24 * hour },
 		"clock correction": func() { w.setClocksBack(70 * hour) },
 	}
@@ -126,88 +128,63 @@ func (w stockedWorld) play(events string) {
 }
 
 func TestEachEventEndsWhatItShouldAndNoMore(t *testing.T) {
-	const paused = "browser app-password"
-	for level, leftByEvents := range map[uint32]map[string]string{
-		LevelLostWarnings: { // a restore ends everything but app passwords
-			"idle week, restore":                     "app-password",
-			"idle week, restore, change an hour ago": "",
-			"idle week, restore, change":             "", // it may hide one in the gap
-			"idle week, restore, portal change":      "", // as always
+	for events, want := range map[string]string{
+		"suspension":    pausedAccess,
+		"disabling":     pausedAccess,
+		"change":        allAccess, // the front-end ends the session
+		"portal change": "browser recovery",
+		"loss":          "",
+		"theft":         "",
+		"erasure":       allAccess,
+		"sign-out":      "app-password recovery",
+		"warning":       allAccess,
 
-			"idle week, restore, unchanged password":                           "app-password",
-			"idle week, restore, unchanged password, change":                   "app-password",
-			"idle week, restore, unchanged password, change an hour ago":       "", // the first replica lagged
-			"idle week, restore, change next week, change":                     "",
-			"idle week, restore, change, new app password, change":             "app-password",
-			"idle week, change, restore, change an hour ago":                   "app-password", // a replica lags
-			"idle week, restore, change an hour ago, new app password, change": "app-password",
-		},
-		LevelContainment: {
-			"idle week, restore, change an hour ago": "app-password",
+		"warning, change":                              "",
+		"warning, portal change":                       "",
+		"suspension, change":                           "",
+		"suspension, change by slow clock":             "",
+		"disabling, change":                            "",
+		"disabling, change an hour ago":                "", // we saw both late
+		"suspension, change next week, change":         "",
+		"suspension, change an hour ago, change":       "",
+		"change, suspension, clock correction, change": "",
 
-			"suspension":    paused,
-			"disabling":     paused,
-			"change":        allAccess, // the front-end ends the session
-			"portal change": "browser recovery",
-			"loss":          "",
-			"theft":         "",
-			"erasure":       allAccess,
-			"sign-out":      "app-password recovery",
-			"warning":       allAccess,
+		"mistake, change":                       allAccess,
+		"warning, change an hour ago":           allAccess,
+		"suspension, change next week":          pausedAccess,
+		"disabling, change two days ago":        pausedAccess,
+		"change, disabling, change an hour ago": pausedAccess, // a replica lags
 
-			"warning, change":                              "",
-			"warning, portal change":                       "",
-			"suspension, change":                           "",
-			"suspension, change by slow clock":             "",
-			"disabling, change":                            "",
-			"disabling, change an hour ago":                "", // we saw both late
-			"suspension, change next week, change":         "",
-			"suspension, change an hour ago, change":       "",
-			"change, suspension, clock correction, change": "",
+		"warning, change, new app password, change":              "app-password",
+		"disabling, change, disabling, new app password, change": "app-password",
 
-			"mistake, change":                       allAccess,
-			"warning, change an hour ago":           allAccess,
-			"suspension, change next week":          paused,
-			"disabling, change two days ago":        paused,
-			"change, disabling, change an hour ago": paused, // a replica lags
+		// A restore ends everything but app passwords.
+		"idle week, restore":                     "app-password",
+		"idle week, restore, change an hour ago": "",
+		"idle week, restore, change":             "", // it may hide one in the gap
+		"idle week, restore, portal change":      "", // as always
 
-			"warning, change, new app password, change":              "app-password",
-			"disabling, change, disabling, new app password, change": "app-password",
-		},
-		LevelContainment - 1: {
-			"suspension":             paused + " recovery",
-			"disabling":              allAccess,
-			"warning, portal change": "browser recovery",
-			"loss":                   "session app-password recovery",
-			"theft":                  "app-password recovery",
-
-			"suspension, upgrade, change":             paused + " recovery",
-			"upgrade, disabling, change two days ago": paused,
-			"upgrade, suspension, change an hour ago": paused,
-			"upgrade, suspension, change":             "",
-
-			"upgrade, idle week, disabling, change an hour ago": "",
-			"upgrade, idle week, disabling with a change":       "",
-		},
+		"idle week, restore, unchanged password":                           "app-password",
+		"idle week, restore, unchanged password, change":                   "app-password",
+		"idle week, restore, unchanged password, change an hour ago":       "", // the first replica lagged
+		"idle week, restore, change next week, change":                     "",
+		"idle week, restore, change, new app password, change":             "app-password",
+		"idle week, change, restore, change an hour ago":                   "app-password", // a replica lags
+		"idle week, restore, change an hour ago, new app password, change": "app-password",
 	} {
-		for events, want := range leftByEvents {
-			t.Run(fmt.Sprint(level, " ", events), func(t *testing.T) {
-				w := newStockedWorld(t, level)
-				w.play(events)
-				if got := w.listAccess(); got != want {
-					t.Errorf("%q is left, want %q", got, want)
-				}
-				if w.policy.Level < LevelContainment && fmt.Sprint(w.state.Risk) != fmt.Sprint(Risk{}) {
-					t.Errorf("older nodes can't read %+v", w.state.Risk)
-				}
-			})
-		}
+		t.Run(events, func(t *testing.T) {
+			w := newStockedWorld(t)
+			w.play(events)
+			if got := w.listAccess(); got != want {
+				t.Errorf("%q is left, want %q", got, want)
+			}
+		})
 	}
 }
 
 func TestEndOfAnAppPasswordIsLoggedAndItsOwnerTold(t *testing.T) {
 	for _, events := range []string{"portal change", "suspension, change", "loss", "theft"} {
-		w := newStockedWorld(t, LevelContainment)
+		w := newStockedWorld(t)
 		entries := len(w.entries)
 		w.play(events)
 
@@ -222,7 +199,7 @@ func TestEndOfAnAppPasswordIsLoggedAndItsOwnerTold(t *testing.T) {
 }
 
 func TestRepeatedDirectoryReportHasNoNews(t *testing.T) {
-	w := newStockedWorld(t, LevelContainment)
+	w := newStockedWorld(t)
 	report := &ReportDirectory{Disabled: true, PasswordChanged: w.now}
 	w.want(Done, w.commandOf(func(c *Command) { c.ReportDirectory = report }))
 	if w.now += hour; report.HasNews(w.state, w.now) {
@@ -235,7 +212,7 @@ func TestRepeatedDirectoryReportHasNoNews(t *testing.T) {
 }
 
 func TestOwnerCanRestartARecoveryThatASuspensionHasCancelled(t *testing.T) {
-	w := newStockedWorld(t, LevelContainment)
+	w := newStockedWorld(t)
 	w.play("suspension")
 	w.now += 24 * hour // the least time between two starts
 	w.want(Done, w.recover("r2"))

@@ -140,7 +140,6 @@ func TestAppPasswordIsBoundToItsScope(t *testing.T) {
 		{"right", "any", "", 0, Accepted},
 		{"right", "", "192.0.2.7", 0, Accepted},
 	} {
-		charge, last := w.attempts().Charge, w.state.AppPasswords.Wrong
 		w.now = max(w.now, start+a.at)
 		if a.at == 0 && w.now != start { // as if it were another account's
 			w.now, w.state.Time = start, start
@@ -148,9 +147,8 @@ func TestAppPasswordIsBoundToItsScope(t *testing.T) {
 		c := w.verifyAppPassword(a.password)
 		c.VerifyAppPassword.Service, c.VerifyAppPassword.Source = a.service, a.source
 		w.want(a.want, c)
-		repeated := slices.Equal(last, pepper(a.password)[:WrongSize])
-		if charged := w.attempts().Charge - charge; (charged == 1) != (a.want != Accepted && !repeated) {
-			t.Errorf("%+v is charged %d, the one before was the same: %v", a, charged, repeated)
+		if w.attempts() != (Attempts{}) { // a wrong one is free, so a charge would tell that this one is right
+			t.Errorf("%+v is charged: %+v", a, w.attempts())
 		}
 	}
 }
@@ -175,35 +173,20 @@ func TestAppPasswordsNeedThePolicy(t *testing.T) {
 	}
 }
 
-// TestAppPasswordsShareTheBudget: a wrong one costs the smallest unit, and a lock is one for all channels.
-func TestAppPasswordsShareTheBudget(t *testing.T) {
+func TestWrongAppPasswordsUseNoneOfTheBudget(t *testing.T) {
 	w := mailbox(t)
-	w.want(Wrong, w.verifyAppPassword("first guess"))
-	if w.attempts().Charge != 1 {
-		t.Fatalf("one wrong app password: %+v", w.attempts())
+	for range 32 { // one more would begin the delays
+		w.want(Wrong, w.verify())
 	}
-	free := 9_600
-	w.state.Attempts.Charge = uint32(free) // as after so many
-	for ; w.attempts().RetryAt == 0; free++ {
-		w.want(Wrong, w.verifyAppPassword(fmt.Sprint("guess ", free)))
+
+	before := w.attempts()
+	for i := range 300 {
+		w.want(Wrong, w.verifyAppPassword(fmt.Sprint("guess ", i)))
 	}
-	if want := Budget - 300 + 1; free != want { // from where one more attempt on the phone would exceed the budget
-		t.Errorf("%d guesses were free, want %d", free, want)
-	}
-	if a := w.attempts(); a.Failures != 0 || a.Charge != uint32(free) {
-		t.Errorf("attempts: %+v", a)
-	}
-	w.want(Locked, w.verifyAppPassword("right"))
-	w.want(Locked, w.verify(w.current("phone")))
-	w.now = w.attempts().RetryAt
-	w.want(Accepted, w.verifyAppPassword("right"))
-	if w.attempts().Charge == 0 {
-		t.Error("an app password ended the series")
+	if w.attempts() != before {
+		t.Errorf("the attempts are %+v, and were %+v", w.attempts(), before)
 	}
 	w.want(Accepted, w.verify(w.current("phone")))
-	if w.attempts() != (Attempts{}) {
-		t.Errorf("after a code: %+v", w.attempts())
-	}
 }
 
 // TestAMailProgramFreesNobodysGuesses: it asks all the time with the right password, and codes lock as without it.
@@ -216,21 +199,16 @@ func TestAMailProgramFreesNobodysGuesses(t *testing.T) {
 			t.Fatalf("after %d guesses locked: %v", i+1, locked)
 		}
 	}
-	w.want(Locked, w.verifyAppPassword("right"))
-	entries := len(w.entries)
-	c := w.verifyAppPassword("right")
-	c.VerifyAppPassword.MAC, c.VerifyAppPassword.MACs = nil, 0
-	w.want(Locked, c)
-	w.want(Locked, c)
-	if len(w.entries) != entries {
-		t.Error("attempts that used no key have entries of their own")
-	}
-	w.now += hour
-	c.Time = w.now
-	w.want(Stale, c) // it isn't locked any more: have it computed
+
+	w.want(Accepted, w.verifyAppPassword("right")) // the guesser doesn't stop the owner's mail
+	w.want(Locked, w.verify(w.current("phone")))
+
+	uncomputed := w.verifyAppPassword("right")
+	uncomputed.VerifyAppPassword.MAC, uncomputed.VerifyAppPassword.MACs = nil, 0
+	w.want(Stale, uncomputed)
 }
 
-// TestADeadPasswordLocksNobodyOut: a program that goes on with a revoked one is charged once and never counts as failures.
+// TestADeadPasswordLocksNobodyOut: a program that goes on with a revoked one costs nothing.
 func TestADeadPasswordLocksNobodyOut(t *testing.T) {
 	w := mailbox(t)
 	w.want(Done, w.revokeAppPassword("mail"))
@@ -238,30 +216,31 @@ func TestADeadPasswordLocksNobodyOut(t *testing.T) {
 		w.now += 10 * second
 		w.want(Wrong, w.verifyAppPassword("right"))
 	}
-	if a := w.attempts(); a.Charge != 1 || a.Failures != 0 || a.RetryAt != 0 {
+	if a := w.attempts(); a != (Attempts{}) {
 		t.Errorf("attempts: %+v", a)
 	}
 }
 
-// TestADeviceMoreAfterGuesses: what app passwords were charged counts when an attempt becomes dearer.
+// TestADeviceMoreAfterGuesses: what was charged before counts when an attempt becomes dearer.
 func TestADeviceMoreAfterGuesses(t *testing.T) {
-	w := mailbox(t)
-	w.want(Wrong, w.verifyAppPassword("guess"))
-	w.state.Attempts.Charge = 9_500 // as after so many
+	w := ann(t, "phone")
+	for range 32 { // there is room for one more guess at one device, but not at two
+		w.want(Wrong, w.verify())
+	}
+
 	w.want(Done, w.enrol("tablet", totp6))
 	w.want(Locked, w.verify())
 }
 
-// TestAppPasswordsOfNobody: a name that isn't an account is charged and locks as one is, and is nobody to the rest.
+// TestAppPasswordsOfNobody: a name that isn't an account is answered as one is, locked or not, and is nobody to the rest.
 func TestAppPasswordsOfNobody(t *testing.T) {
 	nobody, somebody := newWorld(t), mailbox(t)
 	for i := range 120 {
-		if i == 10 { // as after many more
-			nobody.state.Attempts.Charge, somebody.state.Attempts.Charge = 9_600, 9_600
-		}
+		nobody.apply(nobody.verify())
+		somebody.apply(somebody.verify())
 		a, b := nobody.apply(nobody.verifyAppPassword(fmt.Sprint(i))), somebody.apply(somebody.verifyAppPassword(fmt.Sprint(i)))
 		a.Entry, b.Entry = 0, 0
-		if a != b {
+		if a != b || nobody.attempts() != somebody.attempts() {
 			t.Fatalf("attempt %d: nobody %+v, somebody %+v", i+1, a, b)
 		}
 	}
@@ -374,7 +353,7 @@ func TestLargestAppPasswordsFit(t *testing.T) {
 		w.want(Accepted, v)
 	}
 	w.want(TooMany, w.createAppPassword("one more", "one more"))
-	if n := len(EncodeState(w.state)) - before; n > 12<<10 {
+	if n := len(EncodeState(w.state)) - before; n > 13<<10 { // each also records the method that has added it
 		t.Errorf("25 app passwords take %d bytes", n)
 	}
 }
@@ -383,12 +362,12 @@ func TestLargestAppPasswordsFit(t *testing.T) {
 func TestAnAppPasswordOfAProtectedAccountNeedsAProof(t *testing.T) {
 	w := holder(t, "phone")
 	w.policy.AllowAppPasswords = true
-	w.want(Done, strict(w.createAppPassword("before", "one")))
+	w.want(Done, w.createAppPassword("before", "one"))
 	w.phone("p1", "+14155550101")
 	w.want(Done, w.protect("phone"))
-	w.want(StepUp, strict(w.createAppPassword("mail", "two")))
+	w.want(StepUp, w.createAppPassword("mail", "two"))
 	w.signsIn("s1", ForBrowser)
-	c := strict(w.createAppPassword("mail", "two"))
+	c := w.createAppPassword("mail", "two")
 	c.CreateAppPassword.SignIn = "s1"
 	w.want(Done, c)
 	if n := w.last(); n.Kind != NoticeDeviceAdded || n.Credential != "mail" || !slices.Equal(n.Devices, []string{"phone"}) {

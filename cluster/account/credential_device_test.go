@@ -127,15 +127,15 @@ func TestAChangedPassword(t *testing.T) {
 	w.want(Ended, w.enter("open", code))
 	w.want(Accepted, w.checkBrowser("b1", "pc", n)) // trust isn't the password's
 	w.want(Accepted, w.checkDevice("old", challenge))
-	w.is("s1", SignInVerified)
+	w.want(StepUp, w.another("new", "s1")) // it was obtained with the old password
 
 	w = full(t)
 	w.want(NotFound, w.changePassword(ChangePassword{Security: true, Device: "stranger"}))
-	w.want(NotFound, w.changePassword(ChangePassword{Security: true, Device: "app"}))
 	w.want(Accepted, w.verifyAppPassword("right")) // and nothing was done
 	notices := len(w.notices)
 	w.want(Done, w.changePassword(ChangePassword{Security: true, Device: "mac", SignIn: "at hand"}))
-	if !w.logged(`"operation":"change-password-for-security","key":"","subject":"mac"`, `"detail":"app-passwords mail browsers b1 devices phone old"`) {
+	if !w.logged(`"operation":"change-password-for-security","key":"","subject":"mac"`,
+		`"detail":"app-passwords mail browsers b1 devices phone old suspended app"`) {
 		t.Errorf("the entry is %s", w.entries[len(w.entries)-1])
 	}
 	w.want(Wrong, w.checkBrowser("b1", "pc", n))
@@ -144,7 +144,7 @@ func TestAChangedPassword(t *testing.T) {
 		w.want(NotFound, w.checkDevice(id, challenge))
 		w.want(Wrong, w.verify(w.current(id)))
 	}
-	w.want(Accepted, w.verify(w.current("app"))) // it holds no trust, and may be all that there is to come back with
+	w.want(Suspended, w.verify(w.current("app"))) // it isn't removed: it may be all that there is to come back with
 	w.is("open", SignInCancelled)
 	if w.state.SignIn("s1") != nil || !w.state.Fresh("at hand", hour, w.now) {
 		t.Errorf("the sign-ins are %+v", w.state.SignIns)
@@ -153,11 +153,16 @@ func TestAChangedPassword(t *testing.T) {
 	ids := map[string]bool{}
 	for _, n := range w.notices[notices:] {
 		kinds, ids[n.ID] = append(kinds, n.Kind), true
-		if !slices.Contains(n.Devices, "old") { // it is to hear that it is out
+		isAboutWhatIsLeft := n.Credential == "app" || n.Credential == "mail"
+		if slices.Contains(n.Devices, "old") == isAboutWhatIsLeft { // it is to hear that it is out, and no more
 			t.Errorf("the devices are told %+v", n)
 		}
 	}
-	if !slices.Equal(kinds, []NoticeKind{NoticeCancelled, NoticeDeviceRemoved, NoticeDeviceRemoved, NoticePasswordChanged}) || len(ids) != 4 {
+	want := []NoticeKind{
+		NoticeCancelled, NoticeDeviceRemoved, NoticeDeviceRemoved, NoticeSuspended, NoticePasswordChanged,
+		NoticeDeviceRemoved, // the app password
+	}
+	if !slices.Equal(kinds, want) || len(ids) != len(want) {
 		t.Errorf("told: %v, with %d ids", kinds, len(ids))
 	}
 
@@ -170,7 +175,7 @@ func TestAChangedPassword(t *testing.T) {
 	nobody.want(NotFound, nobody.changePassword(ChangePassword{Security: true}))
 }
 
-// A front-end can't add a device of its own to an account that has one, or is protected.
+// A front-end can't add a device of its own to an account that has a factor.
 func TestAnotherDeviceNeedsASecondFactor(t *testing.T) {
 	guarded := func(w *world, id, signIn string) *Command {
 		c := w.device(id)
@@ -181,8 +186,9 @@ func TestAnotherDeviceNeedsASecondFactor(t *testing.T) {
 	w.want(Done, w.create())
 	c := w.enrolKind(Authenticator, "app")
 	c.Enrol.Guarded = true
-	w.want(Done, c) // accounts that come from elsewhere
-	w.want(Done, guarded(w, "phone", ""))
+	w.want(Done, c) // the first factor needs no proof
+	w.want(StepUp, guarded(w, "phone", ""))
+	w.want(Done, w.device("phone"))
 	w.want(StepUp, guarded(w, "mine", ""))
 	if !w.logged(`"operation":"enrol-device","key":"mine"`, `"outcome":"step-up-needed"`) {
 		t.Errorf("the entry is %s", w.entries[len(w.entries)-1])
@@ -246,9 +252,10 @@ func TestAPhoneIsNoWayAroundTheSecondFactor(t *testing.T) {
 	w.verified("s1")
 	c.AddPhone.SignIn = "s1"
 	w.want(Done, c)
-	w.now += DefaultStepUpMinutes * minute
+	w.now += DefaultStepUpMinutes*minute - 1
 	w.want(Done, w.sendPhone("mine"))
 	w.want(Accepted, w.verifyPhone("mine", true))
+	w.now++
 	c = w.protectNew("mac", "macOS", "15.1") // a phone that was verified just now is no second factor
 	c.Protect.Guarded = true
 	w.want(StepUp, c)

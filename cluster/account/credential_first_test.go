@@ -7,9 +7,9 @@ import (
 )
 
 // newUnenrolledWorld has an account without a factor, whose tenant allows every kind of credential.
-func newUnenrolledWorld(t *testing.T, level uint32) *world {
+func newUnenrolledWorld(t *testing.T) *world {
 	w := newPasskeyWorld(t)
-	w.policy.Level, w.policy.OpenEnrolment = level, false
+	w.policy.OpenEnrolment = false
 	w.policy.AllowAppPasswords, w.policy.AllowTwoStepImport = true, true
 	w.policy.Platforms = []Platform{{Name: "old", Minimum: "9"}}
 	return w
@@ -57,13 +57,11 @@ var unprovedBeginnings = map[string]struct {
 func TestFirstFactorEndsWhatWasBegunWithoutAProof(t *testing.T) {
 	for factor, addFactor := range firstFactors {
 		for name, planted := range unprovedBeginnings {
-			for level, want := range map[uint32]bool{8: true, 9: false} {
-				w := newUnenrolledWorld(t, level)
-				planted.begin(w)
-				addFactor(w)
-				if got := planted.isLeft(w); got != want {
-					t.Errorf("at level %d, after a first %s, the %s is left: %t", level, factor, name, got)
-				}
+			w := newUnenrolledWorld(t)
+			planted.begin(w)
+			addFactor(w)
+			if planted.isLeft(w) {
+				t.Errorf("after a first %s, the %s is left", factor, name)
 			}
 		}
 	}
@@ -71,7 +69,7 @@ func TestFirstFactorEndsWhatWasBegunWithoutAProof(t *testing.T) {
 
 func TestFirstFactorOfAnImportEndsNothing(t *testing.T) {
 	for name, planted := range unprovedBeginnings {
-		w := newUnenrolledWorld(t, 9)
+		w := newUnenrolledWorld(t)
 		w.policy.OpenEnrolment = true
 		planted.begin(w)
 		w.want(Done, w.authenticator("token", ImportedDoor))
@@ -83,7 +81,7 @@ func TestFirstFactorOfAnImportEndsNothing(t *testing.T) {
 
 func TestFactorAfterAResetKeepsTheAppPasswordThatOfficersLeft(t *testing.T) {
 	w := newManagedWorld(t)
-	w.policy.Level, w.policy.AllowAppPasswords = 9, true
+	w.policy.AllowAppPasswords = true
 	w.want(Done, w.createAppPassword("mail", "secret"))
 	w.resetByOfficers("token", "phone")
 

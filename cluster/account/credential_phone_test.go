@@ -49,39 +49,45 @@ func TestAPendingPhoneEndsWithItsProof(t *testing.T) {
 	w := newWorld(t)
 	w.policy.Excluded = []string{"child"}
 	w.want(Done, w.commandOf(func(c *Command) { c.Create = &Create{Class: "child"} }))
-	w.want(Done, strict(w.addPhone("p1", "+14155550101")))
-	w.want(Done, strict(w.enrolSteps(false, stepPhone("t1", "+14155550102"))))
 	w.want(Done, w.another("phone", ""))
-	w.want(Done, strict(w.sendPhone("p1")))
+	w.signsIn("s0", ForChange)
+	number, steps := w.addPhone("p1", "+14155550101"), w.enrolSteps(false, stepPhone("t1", "+14155550102"))
+	number.AddPhone.Guarded, number.AddPhone.SignIn, steps.EnrolTwoStep.SignIn = true, "s0", "s0"
+	w.want(Done, number)
+	w.want(Done, steps)
+	w.want(Done, w.sendPhone("p1"))
 	w.now += 10 * minute
-	w.want(Ended, strict(w.sendPhone("p1")))
-	w.want(Ended, strict(w.verifyPhone("p1", true)))
-	w.want(Ended, strict(w.sendStep("t1")))
+	w.want(Ended, w.sendPhone("p1"))
+	w.want(Ended, w.verifyPhone("p1", true))
+	w.want(Ended, w.sendStep("t1"))
 
 	w.signsIn("s1", ForBrowser)
-	again := strict(w.addPhone("p2", "+14155550101"))
+	again := w.addPhone("p2", "+14155550101")
 	again.AddPhone.Guarded, again.AddPhone.SignIn = true, "s1"
 	w.want(Exists, again)
-	w.want(Done, strict(w.sendPhone("p1")))
-	w.want(Done, strict(w.changePassword(ChangePassword{Security: true, Device: "phone"})))
-	w.want(NotFound, strict(w.verifyPhone("p1", true)))
+	w.want(Done, w.sendPhone("p1"))
+	w.want(Done, w.changePassword(ChangePassword{Security: true, Device: "phone"}))
+	w.want(NotFound, w.verifyPhone("p1", true))
 }
 
-// A code that was sent in time isn't good for longer than the proof. Older commands are decided as they were.
-func TestAPhonesCodeEndsWithTheProof(t *testing.T) {
-	for level, want := range map[uint32]Outcome{1: Accepted, 2: Ended} {
-		w := newWorld(t)
-		w.policy.Level, w.policy.Excluded = level, []string{"child"}
-		w.want(Done, w.commandOf(func(c *Command) { c.Create = &Create{Class: "child"} }))
-		w.want(Done, strict(w.addPhone("p1", "+14155550101")))
-		w.want(Done, strict(w.enrolSteps(false, stepPhone("t1", "+14155550102"))))
-		w.now += 10*minute - second
-		w.want(Done, strict(w.sendPhone("p1")))
-		w.want(Done, strict(w.sendStep("t1")))
-		w.now += second
-		w.want(want, strict(w.verifyPhone("p1", true)))
-		w.want(want, strict(w.verifyStep(true)))
-	}
+// A code that was sent in time isn't good for longer than the proof.
+func TestAPhonesCodeEndsWithTheProof(t *testing.T) { newWorld(t).confirmPhonesTooLate(Ended) }
+
+// confirmPhonesTooLate creates an account with a pending phone of each scheme. Their codes are sent in time, and typed a
+// second too late.
+func (w *world) confirmPhonesTooLate(want Outcome) {
+	w.policy.Excluded = []string{"child"}
+	w.want(Done, w.commandOf(func(c *Command) { c.Create = &Create{Class: "child"} }))
+	w.want(Done, w.addPhone("p1", "+14155550101"))
+	w.want(Done, w.enrolSteps(false, stepPhone("t1", "+14155550102")))
+
+	w.now += 10*minute - second
+	w.want(Done, w.sendPhone("p1"))
+	w.want(Done, w.sendStep("t1"))
+
+	w.now += second
+	w.want(want, w.verifyPhone("p1", true))
+	w.want(want, w.verifyStep(true))
 }
 
 // The devices and the front-end are told that a phone was removed. If policy says so, all phones are told too.
@@ -212,10 +218,10 @@ func TestVerifyingTurnsItOn(t *testing.T) {
 	}{
 		"the class":  {Ineligible, func(w *world) { w.policy.Excluded, w.state.Enrolment.Class = []string{"kiosk"}, "kiosk" }},
 		"the device": {NotEligible, func(w *world) { w.policy.Platforms = []Platform{{Name: "OS X", Minimum: "10.12"}} }},
-		"the limit":  {TooMany, func(w *world) { w.policy.MaxCredentials = 1; w.want(Done, w.device("other")) }},
+		"the limit":  {TooMany, func(w *world) { w.policy.MaxCredentials = 1 }},
 	} {
 		for _, matched := range []bool{true, false} {
-			w = begin()
+			w = begin("other")
 			x.set(w)
 			if w.want(x.want, on(w, matched, w.protectNew("mac", "OS X", "10.11"))); w.state.Failures != 0 {
 				t.Errorf("%s: an attempt is charged that was not judged", name)
@@ -320,6 +326,7 @@ func TestSendsAreLimited(t *testing.T) {
 		t.Errorf("the eleventh of an account: %+v", r)
 	}
 	w.now += hour
+	w.want(Exists, w.addPhone("p3", "+14155550103")) // the time to confirm it starts again
 	w.want(Done, w.sendPhone("p3"))
 }
 

@@ -32,6 +32,7 @@ func TestDoors(t *testing.T) {
 	} {
 		w := ann(t)
 		w.policy = c.policy
+		w.policy.Level = NewestLevel
 		w.want(c.want, w.authenticator("app", c.door))
 		if got := w.state.Find("app") != nil; got != c.present {
 			t.Errorf("%+v: enrolled is %v", c, got)
@@ -41,7 +42,7 @@ func TestDoors(t *testing.T) {
 		}
 	}
 	w := ann(t)
-	w.policy = Policy{}
+	w.policy = Policy{Level: NewestLevel}
 	w.want(Done, w.enrol("phone", totp6)) // a device's door has no lock
 }
 
@@ -51,7 +52,7 @@ func TestDoorOpenedMeanwhile(t *testing.T) {
 	c := w.authenticator("app", RevealedDoor)
 	c.Enrol.Credential.Seed = nil
 	w.want(Stale, c)
-	w.policy = Policy{}
+	w.policy = Policy{Level: NewestLevel}
 	w.want(RefusedByPolicy, c)
 }
 
@@ -113,7 +114,7 @@ func TestRemove(t *testing.T) {
 	w.want(Wrong, w.verify(w.current("phone"))) // dead at once
 	w.want(NotFound, w.remove("phone"))
 	w.want(Accepted, w.verify(w.current("pad")))
-	w.want(Done, w.remove("pad"))
+	w.waitAndApply(w.remove("pad"))
 	if w.state.Keys != keys+2 {
 		t.Errorf("Keys went from %d to %d", keys, w.state.Keys)
 	}
@@ -123,9 +124,7 @@ func TestRemove(t *testing.T) {
 func TestDelete(t *testing.T) {
 	w := ann(t, "phone")
 	salt := w.state.Salt
-	c := w.command()
-	c.Delete = &Delete{}
-	w.want(Done, c)
+	w.waitAndApply(w.delete(""))
 	if w.state != nil {
 		t.Fatal("there still is a record")
 	}

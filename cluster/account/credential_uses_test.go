@@ -5,33 +5,18 @@ import (
 	"testing"
 )
 
-func TestSentCodesCountAsUsesFromTheirLevelOn(t *testing.T) {
-	for _, isCounted := range []bool{false, true} {
-		w := holder(t, "mac", "pad")
-		w.phone("mobile", "+14155550109")
-		w.policy.Level = levelEachUseCounts - 1
-		if isCounted {
-			w.policy.Level++
-		}
+func TestSentCodesCountAsUses(t *testing.T) {
+	w := holder(t, "mac", "pad")
+	w.phone("mobile", "+14155550109")
 
-		w.want(Done, w.begin("s1"))
-		w.want(Done, w.decide("s1", "mac", true))
-		w.want(Accepted, w.enter("s1", w.live("s1", DeviceChannel("mac"))))
-		if (w.state.Find("mac").LastUsed == w.now) != isCounted || w.state.Find("pad").LastUsed != 0 {
-			t.Errorf("at level %d, Allow leaves %+v", w.policy.Level, w.state.Credentials)
-		}
+	w.wantUse("", Done, w.begin("s1"))
+	w.wantUse("mac", Done, w.decide("s1", "mac", true))
+	w.wantUse("mac", Accepted, w.enter("s1", w.live("s1", DeviceChannel("mac"))))
 
-		w.now += hour
-		w.want(Done, w.begin("s2"))
-		w.want(Done, w.send("s2", "mobile"))
-		if w.state.Phone("mobile").LastUsed != 0 {
-			t.Error("a text counts before its code is typed")
-		}
-		w.want(Accepted, w.enter("s2", w.live("s2", PhoneChannel("mobile"))))
-		if (w.state.Phone("mobile").LastUsed == w.now) != isCounted {
-			t.Errorf("at level %d, a text leaves %+v", w.policy.Level, w.state.Phones)
-		}
-	}
+	w.now += hour
+	w.wantUse("", Done, w.begin("s2"))
+	w.wantUse("", Done, w.send("s2", "mobile"))
+	w.wantUse("mobile", Accepted, w.enter("s2", w.live("s2", PhoneChannel("mobile"))))
 }
 
 // wantUse applies a command a second later, and checks that only this credential counts as used then; "": none.
@@ -65,7 +50,6 @@ func (w *world) wantUse(id string, o Outcome, c *Command) {
 
 func TestUsesOutsideAFinishedSignInCount(t *testing.T) {
 	w := recovering(t, "mac", "pad")
-	w.policy.Level = levelEachUseCounts
 	w.wantUse("", Done, w.recoverySend("p2"))
 	w.wantUse("", Wrong, w.recoveryCode(RecoveryEvidence, false))
 	w.wantUse("p2", Accepted, w.recoveryCode(RecoveryEvidence, true))
@@ -73,7 +57,7 @@ func TestUsesOutsideAFinishedSignInCount(t *testing.T) {
 
 	w.wantUse("", Done, w.begin("s1"))
 	w.wantUse("pad", Done, w.decide("s1", "pad", true))
-	w.wantUse("mac", Done, w.deny("s1", "mac", NotMe))
+	w.wantUse("", Done, w.deny("s1", "mac", NotMe))
 	w.wantUse("", Ended, w.decide("s1", "pad", true))
 
 	w.wantUse("", Done, w.beginReset("s2", "mac"))
@@ -82,7 +66,6 @@ func TestUsesOutsideAFinishedSignInCount(t *testing.T) {
 
 func TestUsesOfTwoStepVerificationCount(t *testing.T) {
 	w := stepper(t)
-	w.policy.Level = levelEachUseCounts
 	w.wantUse("", Done, w.sendStep("t2"))
 	w.wantUse("t2", Accepted, w.verifyStep(true))
 	w.wantUse("", Done, w.makeKey("first"))
@@ -96,7 +79,6 @@ func TestUsesOfTwoStepVerificationCount(t *testing.T) {
 
 func TestDenialIsNotAUseOfTheDevice(t *testing.T) {
 	w := holder(t, "mac", "pad")
-	w.policy.Level = levelDenialIsNoUse
 	w.wantUse("", Done, w.begin("s1"))
 	w.wantUse("pad", Done, w.decide("s1", "pad", true))
 	w.wantUse("", Done, w.decide("s1", "mac", false))

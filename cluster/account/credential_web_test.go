@@ -5,10 +5,9 @@ import (
 	"testing"
 )
 
-// newWebWorld has an account at feature level 5 whose only device is the web app "app".
+// newWebWorld has an account whose only device is the web app "app".
 func newWebWorld(t *testing.T, isLocked bool) *world {
 	w := holder(t)
-	w.policy.Level = 5
 	w.want(Done, w.addWebApp("app", isLocked))
 	return w
 }

@@ -11,7 +11,7 @@ func newRuledWorld(t *testing.T, rule Rule) *world {
 	w.phone("p", "+41445550100")
 
 	rule.Name = "rule"
-	w.policy.Level, w.policy.Rules, w.policy.AllowAppPasswords = levelInheritedMethods, Rules{rule}, true
+	w.policy.Rules, w.policy.AllowAppPasswords = Rules{rule}, true
 	return w
 }
 
@@ -74,7 +74,6 @@ func TestCredentialsInheritTheirProofUntilTheWaitIsOver(t *testing.T) {
 
 func TestRightCodeThatWaitsIsChargedOnlyAsAGuessAtAnotherCredential(t *testing.T) {
 	w := newRuledWorld(t, Rule{Methods: []string{methodOTP}})
-	w.policy.Level = levelRightCodeIsNoGuess
 	w.now += dayLength
 	w.want(Accepted, w.sendText(w.begin("text")))
 	w.addDeviceWith("new", "text")
@@ -99,8 +98,6 @@ func TestRightCodeThatWaitsIsChargedOnlyAsAGuessAtAnotherCredential(t *testing.T
 	w.want(Done, w.send("push", "p"))
 	try("one of two sent codes", RefusedByRule, w.enter("push", w.live("push", "device/new")), 3)
 
-	w.policy.Level--
-	try("a code at the level before", RefusedByRule, w.verify(w.current("new")), 4)
 }
 
 func TestAppPasswordWaitsOnlyWhereARulePrefersAFactor(t *testing.T) {
@@ -125,8 +122,6 @@ func TestDeviceSignatureCountsAsACodeAndAges(t *testing.T) {
 
 		w.now += dayLength
 		w.want(RefusedByRule, underRule(w.checkDevice("phone", challenge)))
-		w.policy.Level--
-		w.want(Accepted, underRule(w.checkDevice("phone", challenge)))
 	}
 }
 
@@ -141,8 +136,6 @@ func TestHopelessCodeIsFreeOnlyIfNothingWasCompared(t *testing.T) {
 		t.Error("a comparison is free")
 	}
 
-	w.policy.Level--
-	w.want(Stale, uncompared)
 }
 
 func TestCodeAfterAPasswordGivesNoKeyAStepUp(t *testing.T) {

@@ -73,7 +73,7 @@ func (d *disaster) restore() {
 	if err != nil {
 		d.t.Fatalf("%v", err)
 	}
-	d.state, err = DecodeState(EncodeState(was.Enter(Epoch{Number: 1, Gap: d.now})))
+	d.state, err = DecodeState(EncodeState(was.Enter(newEpoch(1, d.now))))
 	if err != nil {
 		d.t.Fatalf("the state of a new epoch is refused: %v", err)
 	}
@@ -199,13 +199,13 @@ func TestARestoreEndsWhatSomebodyMayHaveEnded(t *testing.T) {
 	if len(s.SignIns) > 0 || len(s.Browsers.List) > 0 || s.Access.Recovery.ID != "" {
 		t.Errorf("something goes on: %+v", s)
 	}
-	if s.isRemovalWaitOver(d.now) || s.isRemovalWaitOver(d.now+6*day) || !s.isRemovalWaitOver(d.now+7*day) {
+	if s.Removable != 0 { // the owner may have stopped it, so the next request begins a new wait
 		t.Errorf("the account can be removed from %v on, and it is %v", s.Removable, d.now)
 	}
 	if s.Charge != Budget {
 		t.Errorf("guesses have cost %d; all of %d must be used up", s.Charge, Budget)
 	}
-	if again := s.Enter(Epoch{Number: 1, Gap: d.now + day}); again != s {
+	if again := s.Enter(newEpoch(1, d.now+day)); again != s {
 		t.Error("the account enters the epoch twice")
 	}
 }
@@ -213,11 +213,22 @@ func TestARestoreEndsWhatSomebodyMayHaveEnded(t *testing.T) {
 // An account that nobody used between two disasters has forgotten two gaps.
 func TestEachGapSpendsCodes(t *testing.T) {
 	d := newDisaster(t)
-	once, twice := d.state.Enter(Epoch{Number: 2, Gap: d.now}), d.state.Enter(Epoch{Number: 3, Gap: d.now})
+	once, twice := d.state.Enter(newEpoch(2, d.now)), d.state.Enter(newEpoch(3, d.now))
 	if a, b := once.Find("token").Counter, twice.Find("token").Counter; b != a+GapCounters {
 		t.Errorf("the counter is at %d after one gap, and at %d after two", a, b)
 	}
 	if twice.Channels.Made <= once.Channels.Made || twice.TwoStep.Made <= once.TwoStep.Made {
 		t.Error("codes of the first gap can be sent again")
+	}
+}
+
+func TestRestoreRestartsTheWaitOfAnAccountWithoutAFactor(t *testing.T) {
+	w := holder(t, "phone")
+	w.want(Done, w.lose("phone", false))
+	w.now += 6 * day
+	w.state = w.state.Enter(newEpoch(2, w.now))
+
+	if r := w.want(NotYet, w.delete("")); r.RetryAt != w.now+7*day {
+		t.Errorf("the account can be removed from %v on, and it is %v", r.RetryAt, w.now)
 	}
 }

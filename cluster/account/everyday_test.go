@@ -5,14 +5,13 @@ import (
 	"testing"
 )
 
-// The phone was two minutes behind, and its clock is corrected: before the upgrade, that breaks it.
-func TestARightClockCountsAfterAnUpgradeAndCostsItsChance(t *testing.T) {
+// The phone was two minutes behind, and its clock is corrected.
+func TestARightClockCountsAfterADriftAndCostsItsChance(t *testing.T) {
 	w := ann(t, "phone")
 	w.want(Accepted, w.resync("phone", w.step()-5))
 	w.now += minute
-	w.want(Wrong, w.verify(w.current("phone")))
-	w.policy.Level = 4
 	w.want(Accepted, w.verify(w.current("phone")))
+
 	for range Budget / 400 {
 		w.want(Wrong, w.verify())
 	}
@@ -21,7 +20,6 @@ func TestARightClockCountsAfterAnUpgradeAndCostsItsChance(t *testing.T) {
 
 func TestAModuleThatRefusesIsALockThatCostsNothing(t *testing.T) {
 	w := ann(t, "phone")
-	w.policy.Level = 4
 	c := w.verify()
 	c.Verify.MACs, c.Throttled = 0, w.now+15*minute
 	if r := w.want(Locked, c); r.RetryAt != c.Throttled || w.state.Throttled != c.Throttled || w.attempts() != (Attempts{}) {
@@ -36,8 +34,9 @@ func TestAModuleThatRefusesIsALockThatCostsNothing(t *testing.T) {
 func TestBackupCodesEndWithARestoreAndLeaveTheAccountClosed(t *testing.T) {
 	s := ann(t).state
 	s.BackupCodes = BackupCodes{Left: [][]byte{bytes.Repeat([]byte{1}, MACSize)}, Added: start}
-	s = s.Enter(Epoch{Number: 2, Gap: start + hour, EndsRemovals: true})
-	if len(s.BackupCodes.Left) > 0 || !s.lacksProofToAdd(Policy{}, &Command{Time: start + day, Strict: true}, "") {
+	s = s.Enter(newEpoch(2, start+hour))
+	isClosed := s.lacksProofToAdd(Policy{Level: NewestLevel}, &Command{Time: start + day, Strict: true}, "")
+	if len(s.BackupCodes.Left) > 0 || !isClosed {
 		t.Errorf("%+v", s)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // newPasskeyWorld has an account whose tenant has passkeys, and lets anybody add one.
 func newPasskeyWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.policy.Level, w.policy.OpenEnrolment = 4, true
+	w.policy.OpenEnrolment = true
 	w.policy.PasskeyPolicy = PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
 	w.want(Done, w.create())
 	return w
@@ -31,16 +31,33 @@ func (w *world) addPasskey(id, signIn string, k *passkeytest.Key) *Command {
 	})
 }
 
-// Before keys only is on, a node signs its end with a key of its own. It removes that key, and gives the owner's new one the same id.
-func TestPasskeyInheritsNoSignatureWithAnID(t *testing.T) {
-	w, thief := newPasskeyWorld(t), passkeytest.New(passkeytest.Ed25519, "thief")
+// signAndRemove adds the passkey "blue", has it sign the sign-in "s2" for an action, and removes it with that step-up.
+func (w *world) signAndRemove(action string) {
+	thief := passkeytest.New(passkeytest.Ed25519, "thief")
 	w.want(Done, w.addPasskey("blue", "s1", thief))
-	r := thief.Get(rpID, origin, w.challenged("s2", actionKeysOnlyOff))
+
+	r := thief.Get(rpID, origin, w.challenged("s2", action))
 	w.want(Accepted, w.commandOf(func(c *Command) {
 		c.VerifyPasskey = &VerifyPasskey{SignIn: "s2", Handle: r.ID, ClientData: r.ClientDataJSON, AuthenticatorData: r.AuthenticatorData, Signature: r.Signature}
 	}))
-	w.want(Done, w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "blue"} }))
-	w.want(Conflict, w.addPasskey("blue", "s3", passkeytest.New(passkeytest.Ed25519, "owner")))
+	w.want(Done, w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "blue", SignIn: "s2"} }))
+}
+
+// Before keys only is on, a node signs its end with a key of its own. It removes that key, and gives the owner's new one the same id.
+func TestPasskeyInheritsNoSignatureWithAnID(t *testing.T) {
+	owner := passkeytest.New(passkeytest.Ed25519, "owner")
+
+	w := newPasskeyWorld(t)
+	w.signAndRemove(actionKeysOnlyOff)
+	w.want(Done, w.addPasskey("blue", "s3", owner))
+	if w.state.SignIn("s2") != nil {
+		t.Error("the signature has outlasted its key")
+	}
+
+	// A plain step-up outlives the key whose removal it has authorised, so the id stays taken.
+	w = newPasskeyWorld(t)
+	w.signAndRemove("")
+	w.want(Conflict, w.addPasskey("blue", "s3", owner))
 }
 
 // The codes that keys only has barred work again then.

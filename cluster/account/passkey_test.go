@@ -41,7 +41,7 @@ func TestChallengeIsThatOfFrontEnds(t *testing.T) {
 
 // A node chooses everything in a Begin, and a restore sets the counter back.
 func TestChallengeNeverComesTwice(t *testing.T) {
-	p := Policy{Level: 4, PasskeyPolicy: PasskeyPolicy{PasskeyRPID: rpID}}
+	p := Policy{Level: NewestLevel, PasskeyPolicy: PasskeyPolicy{PasskeyRPID: rpID}}
 	begin := func(s *State) *State {
 		n := Apply(p, s, goldenCommands["command-begin-passkey"]).Next
 		if x := n.SignIns[0].Challenge; x == nil || len(x.Sum) != 32 {
@@ -53,13 +53,10 @@ func TestChallengeNeverComesTwice(t *testing.T) {
 	first := begin(backup)
 	forgotten := *first
 	forgotten.SignIns, forgotten.Requests = nil, nil
-	for when, again := range map[string]*State{"it is forgotten": begin(&forgotten), "a restore": begin(backup.Enter(Epoch{Number: 2, Gap: start}))} {
+	for when, again := range map[string]*State{"it is forgotten": begin(&forgotten), "a restore": begin(backup.Enter(newEpoch(2, start)))} {
 		if bytes.Equal(first.SignIns[0].Challenge.Sum, again.SignIns[0].Challenge.Sum) {
 			t.Errorf("after %s, a sign-in has the same challenge again", when)
 		}
-	}
-	if p.Level = 3; Apply(p, backup, goldenCommands["command-begin-passkey"]).Next.SignIns[0].Challenge != nil {
-		t.Error("there is a challenge below feature level 4")
 	}
 }
 

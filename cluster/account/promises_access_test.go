@@ -70,7 +70,7 @@ func (x *deed) recoveryThen() recoveryPage {
 			},
 		}
 	case !r.running(x.at):
-	case x.bindsAnew():
+	case x.bindsAnew(), x.revokes(recoveryAccess):
 		end(false)
 	case x.accepted() && seen, x.firstFactor(), x.c.ResetPassword != nil && x.done() && x.c.ResetPassword.Device != "":
 		end(true) // its owner was seen
@@ -150,7 +150,7 @@ func (x *deed) grantsThen() map[GrantPurpose]grantPage {
 	if x.endsAllProofs() {
 		clear(then)
 	}
-	if g, is := then[GrantReset]; is && x.policy.Level >= 5 && x.asTransition().endsProofsOf(g.by[strings.Index(g.by, "/")+1:]) {
+	if g, is := then[GrantReset]; is && x.endsProofsOf(g.by[strings.Index(g.by, "/")+1:]) {
 		delete(then, GrantReset)
 	}
 	switch {
@@ -214,12 +214,7 @@ func (x *deed) granted() string {
 // recover is a person who starts a recovery, or a stranger: gives evidence, waits, claims and redeems, in time or not, and
 // perhaps twice; and perhaps somebody says no.
 func (h *house) recover(rt *rapid.T, n name) {
-	do := func(set func(x *hand)) Result {
-		x := h.plain(n)
-		x.rt = rt
-		set(x)
-		return h.deliver(x.c)
-	}
+	do := func(set func(x *hand)) { h.send(rt, n, set) }
 	do(func(x *hand) { x.c.StartRecovery = &StartRecovery{ID: h.id("r"), Nonce: h.secret(NonceSize)} })
 	if h.states[n] == nil {
 		return

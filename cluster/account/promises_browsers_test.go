@@ -63,8 +63,10 @@ func (x *deed) browsersThen() map[string]browserPage {
 		drop(func(id string, b browserPage) bool {
 			return id == q.Browser || q.Browser == "" && (len(q.Digest) == 0 || b.digest == string(q.Digest))
 		})
-	case c.ChangePassword != nil && x.done() && c.ChangePassword.Security, x.bindsAnew():
+	case x.revokes(browserAccess), x.bindsAnew():
 		clear(then)
+	default:
+		drop(func(id string, _ browserPage) bool { return x.endsDependentBrowser(id) })
 	}
 	return then
 }
@@ -136,7 +138,7 @@ func (x *deed) overrated() string {
 		case TwoStep:
 			return "a proof of two factors opens an account with two-step verification"
 		}
-		if x.policy.Level >= 5 && x.isWebApp(x.r.Credential) {
+		if x.isWebApp(x.r.Credential) {
 			want = TwoFactorLevel
 		}
 	}
@@ -172,7 +174,7 @@ func (x *deed) present() string {
 
 // browse is a person who trusts the browser that they sign in in, and comes back; and perhaps a thief with one of its tokens.
 func (h *house) browse(rt *rapid.T, n name) {
-	signIn := h.signIn(rt, n, ForBrowser)
+	signIn := evenly([]func(*rapid.T, name, Purpose) string{h.signIn, h.prove}).Draw(rt, "signs in")(rt, n, ForBrowser)
 	x := h.hand(rt, n)
 	x.c.Time = h.now
 	where := x.browser()
@@ -202,7 +204,7 @@ func (h *house) browse(rt *rapid.T, n name) {
 			h.deliver(x.c)
 			x = h.plain(n)
 			x.rt = rt
-			x.c.Enrol = &Enrol{Credential: x.device(), Door: SealedDoor, SignIn: signIn, Guarded: true, MACs: 1}
+			x.c.Enrol = &Enrol{Credential: x.device(), Door: SealedDoor, SignIn: signIn, MACs: 1}
 			h.deliver(x.c)
 			x = h.plain(n)
 			x.c.CheckBrowser = &CheckBrowser{ID: k.id, N: k.n, Digest: where, Genuine: true, MACs: 1}

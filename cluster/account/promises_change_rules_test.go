@@ -111,6 +111,21 @@ func (w *changeWatch) findBrokenPromise(before, after *State, c *Command, d *Dec
 		return "no working factor is left"
 	case c.Suspend != nil && isByPass && isOfPresentPass && c.Suspend.Credential != PassID:
 		return "a pass suspends or resumes something else"
+	case c.AddPasskey != nil:
+		return w.checkWaitOfPasskey(before, after, c.AddPasskey)
+	}
+	return ""
+}
+
+// checkWaitOfPasskey: a new passkey counts as a code for three days, or for as long as the passkey that has added it.
+func (w *changeWatch) checkWaitOfPasskey(before, after *State, q *AddPasskey) string {
+	want := after.Time + 3*day
+	if prover := before.Passkey(w.finished[q.SignIn].By); prover != nil {
+		want = prover.WaitsUntil
+	}
+
+	if got := after.Passkey(q.ID).WaitsUntil; got != want {
+		return fmt.Sprintf("the passkey waits until %d, want %d", got, want)
 	}
 	return ""
 }
@@ -160,7 +175,6 @@ func (w *changeWatch) change(h *hand) {
 	w.now += evenly([]Time{second, second, second, 11 * minute}).Draw(h.rt, "hesitates")
 
 	c := w.plain(w.name).c
-	c.Strict = true
 	switch h.one("remove", "remove", "lose", "suspend", "resume", "resume", "mail", "password", "codes", "passkey") {
 	case "remove":
 		if h.s.Phone(id) != nil {
@@ -200,7 +214,7 @@ func TestPromisesOfEnforcedStepUps(t *testing.T) {
 		}
 		w := &changeWatch{siege: g, finished: map[string]SignIn{}, counts: counts}
 		g.otherPromises = w.findBrokenPromise
-		g.policy.Level, g.policy.EnforceStepUps, g.policy.Managed = LevelEnforcedStepUps, true, true
+		g.policy.EnforceStepUps, g.policy.Managed = true, true
 		g.policy.PasskeyPolicy = PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
 		g.policy.PasskeyRequired = rapid.Bool().Draw(rt, "passkey required")
 
@@ -218,9 +232,10 @@ func TestPromisesOfEnforcedStepUps(t *testing.T) {
 		})
 	})
 
-	answers := []string{"Remove done", "Remove step-up-needed", "Suspend step-up-needed", "CreateAppPassword done"}
+	answers := []string{"Remove step-up-needed", "Suspend step-up-needed", "CreateAppPassword done"}
 	if !testing.Short() { // a fifth of the histories is too few for these
-		answers = append(answers, "ChangePassword step-up-needed", "AddPasskey done", "Lose done", "Remove last-factor")
+		answers = append(answers,
+			"Remove done", "ChangePassword step-up-needed", "AddPasskey done", "Lose done", "Remove last-factor")
 	}
 	for _, answer := range answers {
 		if counts[answer] == 0 && !t.Failed() {

@@ -76,7 +76,7 @@ func (x *deed) deaf() string {
 			break
 		}
 	}
-	if want != Wrong && x.policy.Level >= 2 && slices.ContainsFunc(x.c.Verify.Matches, func(m Match) bool {
+	if want != Wrong && slices.ContainsFunc(x.c.Verify.Matches, func(m Match) bool {
 		k := s.Find(m.Credential)
 		return k != nil && !x.isExpiredSeed(k.ID) && inWindow(k, m.Step, x.c.Time) && m.Step <= k.Watermark
 	}) {
@@ -86,7 +86,7 @@ func (x *deed) deaf() string {
 		k := s.Find(m.Credential)
 		return k != nil && m.Step > k.Watermark && !x.barred(k.ID)
 	})
-	if want == Spent && x.policy.Level >= 5 && x.text() == "" && !looksRight {
+	if want == Spent && x.text() == "" && !looksRight {
 		want = Stale // the node must bring the code's MAC, so that a repetition is free
 	}
 	if !evaluated(x.c.Verify.Evaluated, x.c.Verify.Keys) || x.text() == "" && len(x.book.texts) > 0 {
@@ -348,8 +348,13 @@ func (x *deed) reopened() string {
 			return y.ID + " was verified by what is no right code, or after its end"
 		}
 	}
-	if y := x.ended(Cancelled); y != nil && (!x.revokesPasswords() && !x.endsAllProofs() && (x.c.Cancel == nil || x.c.Cancel.SignIn != y.ID)) {
+
+	cancelsAll := x.endsAllProofs() && x.c.Lose == nil // after a loss, the owner may be signing in with another factor
+	if y := x.ended(Cancelled); y != nil && !cancelsAll && (x.c.Cancel == nil || x.c.Cancel.SignIn != y.ID) {
 		return y.ID + " was cancelled by nobody"
+	}
+	if cancelsAll && slices.ContainsFunc(x.after.SignIns, func(y SignIn) bool { return y.Open(x.at) }) {
+		return "a sign-in stays open, although all proofs have ended"
 	}
 	return ""
 }

@@ -3,7 +3,6 @@
 package account
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"reflect"
@@ -16,17 +15,18 @@ import (
 
 // deed is one command with what came of it: what promises are about.
 type deed struct {
-	house         *house
-	name          name
-	kind          string // the member of Command that is set
-	c             *Command
-	policy        Policy
-	before, after *State
-	book          *book // as it was before the deed
-	at            Time  // the committed time
-	d             Decision
-	r             Result
-	index         int64 // of the next log entry
+	transition // has the states before and after
+
+	house  *house
+	name   name
+	kind   string // the member of Command that is set
+	c      *Command
+	policy Policy
+	book   *book // as it was before the deed
+	at     Time  // the committed time
+	d      Decision
+	r      Result
+	index  int64 // of the next log entry
 
 	codec            error // the new state can't be read again
 	touched, differs bool  // Apply wrote to an argument; gave another actor something else
@@ -43,10 +43,10 @@ func (x *deed) accepted() bool { return x.r.Outcome == Accepted && !x.r.Replayed
 // done says that it changed what it is for.
 func (x *deed) done() bool { return x.r.Outcome == Done && !x.r.Replayed }
 
-// attempt says that it tries a code or password.
+// attempt says that it tries a code.
 func (x *deed) attempt() bool {
 	c := x.c
-	return c.Verify != nil || c.Resync != nil || c.Enter != nil || c.VerifyPhone != nil || c.VerifyAppPassword != nil && x.policy.Level < 4 ||
+	return c.Verify != nil || c.Resync != nil || c.Enter != nil || c.VerifyPhone != nil ||
 		c.VerifyTwoStep != nil || c.RecoveryAct != nil && c.RecoveryAct.Attempt != nil
 }
 
@@ -69,15 +69,17 @@ func (x *deed) bindsAnew() bool {
 // saysNo says that a code is shown against a recovery, which is for nothing and heard in a locked account too.
 func (x *deed) saysNo() bool { return x.c.RecoveryAct != nil && x.c.RecoveryAct.Act == RecoveryCancel }
 
-// revokesPasswords says that all app passwords went, because the account's was changed.
+// revokesPasswords says that all app passwords must go.
 func (x *deed) revokesPasswords() bool {
-	return x.done() && (x.c.ChangePassword != nil || x.c.RedeemGrant != nil)
+	return x.revokes(appPasswordAccess) || x.bindsAnew() || x.isVeryFirstFactor()
 }
 
 // trust is which credentials the command was to add and to take away, if it was answered so.
 func (x *deed) trust() (added []Credential, removed []string) {
 	added, removed = x.trustNamed()
-	return added, slices.Compact(slices.Sorted(slices.Values(slices.Concat(removed, x.endsUnused(), x.expiredSeeds()))))
+	removed = slices.Concat(removed, x.endsUnused(), x.expiredSeeds(), x.revokedSeeds())
+	slices.Sort(removed)
+	return added, slices.Compact(removed)
 }
 
 // trustNamed is trust without the unused seeds that end by the way.
@@ -246,13 +248,13 @@ func live(s *State, signIn string, at Time) (sum uint32) {
 // inVain says that a code was compared, and that another request has ended its sign-in or taken its id meanwhile.
 func (x *deed) inVain() bool {
 	_, locked := x.before.LockedAt(x.at)
-	return x.policy.Level >= 2 && x.before != nil && !locked && !x.silent() && x.c.hasComparedCode() && !x.isDoubleClick() &&
+	return x.before != nil && !locked && !x.silent() && x.c.hasComparedCode() && !x.isDoubleClick() &&
 		(x.r.Outcome == Ended || x.r.Outcome == Conflict && x.before.Answered(x.c.Request, x.at))
 }
 
 // isDoubleClick says that the deed has the code with which another request has finished its sign-in meanwhile.
 func (x *deed) isDoubleClick() bool {
-	if x.policy.Level < 5 || x.c.Enter == nil || x.r.Outcome != Ended {
+	if x.c.Enter == nil || x.r.Outcome != Ended {
 		return false
 	}
 	finished := x.before.SignIn(x.c.Enter.SignIn)
@@ -282,7 +284,7 @@ func (x *deed) charge() (units, failures uint32, reset bool) {
 	hadFactor, factor := x.factorsThen()
 	// A seed that expires while another one is added gives no new guesses at the factor that was there before.
 	replaces := len(added) > 0 && x.c.VerifyPhone == nil && (!hadFactor || x.bindsAnew())
-	bare := len(had) > 0 && len(had) == len(removed) && (x.policy.Level < 2 || replaces || !factor)
+	bare := len(had) > 0 && len(had) == len(removed) && (replaces || !factor)
 	reset = x.accepted() && (x.c.Verify != nil || x.c.Enter != nil || x.c.Resync != nil || x.c.VerifyBackupCode != nil || x.c.VerifyTwoStep != nil && x.book.steps.on) ||
 		len(had) == 0 && len(added) > 0 || bare
 	switch {
@@ -310,8 +312,6 @@ func (x *deed) charge() (units, failures uint32, reset bool) {
 		return 1, 0, false
 	case c.VerifyTwoStep != nil:
 		return 10_000, 1, false
-	case c.VerifyAppPassword != nil && x.policy.Level < 4 && !bytes.Equal(c.VerifyAppPassword.MAC, x.book.wrong):
-		return 1, 0, false
 	}
 	return 0, 0, reset
 }

@@ -38,7 +38,11 @@ func (m *watchedAccount) tryToDismiss(rt *rapid.T) {
 	h := m.hand(rt, names[0])
 	if h.in(2) {
 		seed := Credential{ID: m.id("app"), Kind: Authenticator, Params: totp6, Seed: m.secret(32), SeedVersion: 1}
-		send(func(x *hand) { x.c.Enrol = &Enrol{Credential: seed, Door: RevealedDoor} })
+		enrolment := &Enrol{Credential: seed, Door: RevealedDoor}
+		if len(h.s.Credentials) > 0 {
+			enrolment.SignIn = signInWith(h.s.Credentials[0], ForChange)
+		}
+		send(func(x *hand) { x.c.Enrol = enrolment })
 	}
 	credentials := m.states[names[0]].Credentials
 	if len(credentials) == 0 {

@@ -13,7 +13,7 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// everydayPage is what an onlooker knows of the rules of feature level 4.
+// everydayPage is what an onlooker knows of unused seeds, wrong codes, drift and backup codes.
 type everydayPage struct {
 	unused map[string]bool       // seeds that were shown, and of which no code was right
 	texts  []string              // that were charged since the last success; the one that was sent last is last
@@ -31,7 +31,7 @@ func (x *deed) used() (id string, step otp.Step) {
 
 // reveals says that the deed adds a seed that is no factor yet.
 func (x *deed) reveals() bool {
-	return x.c.Enrol != nil && x.done() && x.c.Enrol.Door == RevealedDoor && x.policy.Level >= 4
+	return x.c.Enrol != nil && x.done() && x.c.Enrol.Door == RevealedDoor
 }
 
 // endsUnused are the seeds that must not outlast the deed, since anybody could have added them.
@@ -84,7 +84,7 @@ func (x *deed) everydayThen() everydayPage {
 	if x.reveals() {
 		p.unused[x.c.Enrol.Credential.ID] = true
 	}
-	if id, step := x.used(); id != "" && x.policy.Level >= 4 {
+	if id, step := x.used(); id != "" {
 		delete(p.unused, id)
 		if p.off[id] = append(slices.Clip(p.off[id]), x.offBy(id, step)); x.c.Resync != nil {
 			delete(p.off, id)
@@ -95,7 +95,7 @@ func (x *deed) everydayThen() everydayPage {
 	switch judged := slices.Contains([]Outcome{Wrong, Spent, Suspended}, x.r.Outcome) && !x.silent(); {
 	case reset || lifted:
 		p.texts = nil
-	case judged && x.policy.Level >= 4 && x.text() != "" && (charged > 0 || x.repeatsText()):
+	case judged && x.text() != "" && (charged > 0 || x.repeatsText()):
 		p.texts = append(slices.DeleteFunc(slices.Clone(p.texts), func(t string) bool { return t == x.text() }), x.text())
 		p.texts = p.texts[max(0, len(p.texts)-8):]
 	}
@@ -109,7 +109,7 @@ func (x *deed) offBy(id string, step otp.Step) otp.Step {
 // driftThen is the drift of the credential whose code was accepted.
 func (x *deed) driftThen(k *Credential, step otp.Step) int32 {
 	off, earlier := x.offBy(k.ID, step), x.book.off[k.ID]
-	if n := len(earlier); x.policy.Level < 4 || x.c.Resync != nil || n >= 2 && earlier[n-1] == off && earlier[n-2] == off {
+	if n := len(earlier); x.c.Resync != nil || n >= 2 && earlier[n-1] == off && earlier[n-2] == off {
 		return int32(off)
 	}
 	return k.Drift
@@ -125,7 +125,8 @@ func (x *deed) planted() string {
 			return fmt.Sprintf("%s is unused: %v", k.ID, k.Unused)
 		}
 	}
-	if q := x.c.Remove; q != nil && x.book.unused[q.Credential] && !x.done() && !x.silent() && x.r.Outcome != Conflict {
+	if q := x.c.Remove; q != nil && x.book.unused[q.Credential] && !x.done() && !x.silent() && x.r.Outcome != Conflict &&
+		!x.borrowsStepUp() {
 		return "a seed that was never used can't be removed"
 	}
 	return ""
@@ -166,7 +167,7 @@ func (x *deed) misjudged() string {
 			return fmt.Sprintf("a guess at %+v has a chance of %d units", *k, chance)
 		}
 		room := price(s.Credentials, "")+live(s, "", s.Time) <= 9_900
-		if x.policy.Level >= 4 && room && s.credentialIndexOfMatch("", Match{k.ID, right}, x.at) < 0 {
+		if room && s.credentialIndexOfMatch("", Match{k.ID, right}, x.at) < 0 {
 			return fmt.Sprintf("%+v refuses the code of a right clock", *k)
 		}
 	}
@@ -201,24 +202,11 @@ func (x *deed) backedUp() string {
 	return ""
 }
 
-// upgrade raises the feature level. It widens the windows as Apply would with each account's next command, so that no promise
-// takes that for an effect of the command.
-func (h *house) upgrade() {
-	h.level = max(h.level, 4)
-	for n, s := range h.states {
-		if wide := s.withWidenedWindows(); wide != s {
-			if h.states[n], h.encoded[n] = wide, EncodeState(wide); wide.RetryAt != s.RetryAt {
-				h.books[n].delays++
-			}
-		}
-	}
-}
-
-// nameText gives a code the MAC that a node of feature level 4 mostly adds: of a new text, or of one that a program has saved.
+// nameText gives a code the MAC that a node mostly adds: of a new text, or of one that a program has saved.
 func (h *house) nameText(c *Command) {
 	var repeat *[]byte
 	switch h.serial++; {
-	case h.level < 4 || h.serial%7 == 0:
+	case h.serial%7 == 0:
 		return
 	case c.Verify != nil:
 		repeat = &c.Verify.Repeat
@@ -270,17 +258,20 @@ func (h *house) printCodes(rt *rapid.T, n name) {
 // scan is a person who is shown QR codes, and types codes of the last one, or of a planted one. Their clock may be off, and be
 // corrected.
 func (h *house) scan(rt *rapid.T, n name) {
+	signIn := h.prove(rt, n, ForChange)
+	h.leaveUnfinishedEnrolments(rt, n, signIn)
+
 	var shown []string
 	for range evenly(times[:2]).Draw(rt, "QR codes") {
 		x := h.plain(n)
 		k := Credential{ID: h.id("q"), Kind: Authenticator, Params: totp6, Seed: h.secret(40)}
-		x.c.Strict, x.c.Enrol = true, &Enrol{Credential: k, Door: RevealedDoor, Guarded: evenly(times[:2]).Draw(rt, "guarded") == 2}
+		x.c.Enrol = &Enrol{Credential: k, Door: RevealedDoor, SignIn: signIn}
 		h.deliver(x.c)
 		shown = append(shown, k.ID)
 	}
 	if evenly(times[:3]).Draw(rt, "a phone comes first") == 3 {
 		x, phone := h.plain(n), h.id("p")
-		x.c.AddPhone = &AddPhone{Phone: Phone{ID: phone, Number: "+14155550103"}}
+		x.c.AddPhone = &AddPhone{Phone: Phone{ID: phone, Number: "+14155550103"}, SignIn: signIn}
 		h.deliver(x.c)
 		x = h.plain(n)
 		x.c.SendPhone = &SendPhone{Phone: phone}
@@ -289,7 +280,7 @@ func (h *house) scan(rt *rapid.T, n name) {
 		x.c.VerifyPhone = &VerifyPhone{Phone: phone, Code: x.s.Channels.Made, Evaluated: true, Matched: true, MACs: 1}
 		h.deliver(x.c)
 		x = h.plain(n)
-		x.c.EditPhone = &EditPhone{Phone: phone, Remove: true} // if it is the last one, it stays
+		x.c.EditPhone = &EditPhone{Phone: phone, Remove: true} // without a step-up, the last one stays
 		h.deliver(x.c)
 	}
 	if evenly(times[:5]).Draw(rt, "is used too late") == 5 {

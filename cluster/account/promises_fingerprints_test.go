@@ -10,11 +10,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// changeFingerprintKey may rotate the wrapping key, or skip a version of it. The first change stands for the rise to feature level 5.
+// changeFingerprintKey may rotate the wrapping key, or skip a version of it.
 func (h *house) changeFingerprintKey(rt *rapid.T) {
-	if h.level >= 5 {
-		h.fingerprintKey += evenly([]uint32{0, 1, 1, 2}).Draw(rt, "fingerprint key")
-	}
+	h.fingerprintKey += uint32(evenly([]int{0, 1, 1, 2}).Draw(rt, "fingerprint key"))
 }
 
 // missKeyChange has some commands come from a node that still uses an earlier key.

@@ -16,7 +16,7 @@ func TestEachKeyUseIsRecorded(t *testing.T) {
 		t.Fatalf("%s", w.entries[len(w.entries)-1])
 	}
 	late := w.resync("phone")
-	w.want(Done, w.commandOf(func(c *Command) { c.Delete = &Delete{} }))
+	w.waitAndApply(w.delete(""))
 	w.want(NotFound, late)
 	if !w.logged(`"operation":"resynchronise"`, `"macs":22`, `"outcome":"not-found"`) {
 		t.Fatalf("%s", w.entries[len(w.entries)-1])
@@ -68,13 +68,13 @@ func TestEachKeyUseOfEachKindIsRecorded(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := ann(t, "phone")
+			w := ann(t, "phone", "pad")
 			w.want(Done, w.with(requestID(1), w.remove("phone")))
 			w.want(Conflict, w.with(requestID(1), w.commandOf(set)))
 			if !w.logged(`"operation":"`+name+`"`, `"macs":7`, `"outcome":"conflict"`) {
 				t.Fatalf("%s", w.entries[len(w.entries)-1])
 			}
-			w.want(Done, w.commandOf(func(c *Command) { c.Delete = &Delete{} }))
+			w.waitAndApply(w.delete(""))
 			w.apply(w.commandOf(set))
 			if !w.logged(`"operation":"`+name+`"`, `"macs":7`) {
 				t.Fatalf("%s", w.entries[len(w.entries)-1])

@@ -19,9 +19,8 @@ func (x *deed) undercharged() string {
 	if a := x.after.Attempts; a.Charge != charge+charged || a.Failures != failures+failed {
 		return fmt.Sprintf("%d failures for %d units, want %d for %d: see deed.charge", a.Failures, a.Charge, failures+failed, charge+charged)
 	}
-	if e := x.c.Enter; e != nil && x.r.Outcome == Wrong && x.d.Entry == nil && !x.r.Replayed && !x.repeatsText() &&
-		(!e.Combined || !bytes.Equal(e.Repeat, x.book.repeat) || x.at-x.book.repeatAt >= 10*minute) {
-		return "a text was refused for nothing that isn't the last one"
+	if x.c.Enter != nil && x.r.Outcome == Wrong && x.d.Entry == nil && !x.r.Replayed && !x.repeatsText() {
+		return "a new text was refused for nothing"
 	}
 	return ""
 }
@@ -70,7 +69,7 @@ func (x *deed) overdrawn() string {
 
 func (x *deed) listening() string {
 	s := x.before
-	if s == nil || !x.attempt() || x.saysNo() || s.Failures < 100 && x.at >= s.RetryAt {
+	if s == nil || !x.attempt() || x.saysNo() || x.borrowsStepUp() || s.Failures < 100 && x.at >= s.RetryAt {
 		return ""
 	}
 	if x.r.Replayed || x.r.Outcome == Conflict || x.hasOutdatedMAC() || (s.Phantom || x.c.RecoveryAct != nil) && x.r.Outcome == NotFound {
@@ -80,7 +79,7 @@ func (x *deed) listening() string {
 		return "it was heard"
 	}
 	quiet := *x.after
-	quiet.Refused = s.Refused
+	quiet.Refused, quiet.Warnings = s.Refused, s.Warnings // old warnings lose their details with any attempt
 	if !bytes.Equal(EncodeState(&quiet), EncodeState(s)) {
 		return "it changed more than the count of what was refused"
 	}
@@ -107,9 +106,6 @@ func (x *deed) listening() string {
 	case c.RecoveryAct != nil:
 		q, attempt := *c.RecoveryAct, *c.RecoveryAct.Attempt
 		attempt.Matched, q.Attempt, blind.RecoveryAct = false, &attempt, &q
-	case c.VerifyAppPassword != nil && len(c.VerifyAppPassword.MAC) > 0:
-		q := *c.VerifyAppPassword
-		q.MAC, blind.VerifyAppPassword = bytes.Repeat([]byte{1}, MACSize), &q
 	}
 	d := Apply(x.policy, s, &blind)
 	if d.SetEntry(x.index); !bytes.Equal(anonymous(&d), anonymous(&x.d)) || !bytes.Equal(EncodeState(d.Next), EncodeState(x.d.Next)) {

@@ -34,12 +34,10 @@ func (h *house) hand(rt *rapid.T, n name) *hand {
 	if s == nil {
 		s = &State{}
 	}
-	x := &hand{house: h, rt: rt, name: n, s: s, c: &Command{
+	return &hand{house: h, rt: rt, name: n, s: s, c: &Command{
 		Time: h.now - lag, Tenant: n.tenant, Account: n.account, Actor: evenly(roles).Draw(rt, "actor"),
 		Salt: h.secret(SaltSize), Node: "n1", Module: "SC-0001", FingerprintKey: h.fingerprintKey,
 	}}
-	x.c.Strict = x.in(2) // otherwise it is of an earlier release
-	return x
 }
 
 // repeat gives some commands a request id, at times one that was used: by this actor or by another, who then shares it; and
@@ -85,7 +83,7 @@ func evenly[T any](of []T) *rapid.Generator[T] {
 }
 
 // generators are those of every kind: see accountKinds.
-var generators = together(accountKinds, browserKinds, stepKinds, accessKinds, backupKinds)
+var generators = together(accountKinds, browserKinds, stepKinds, accessKinds, backupKinds, containmentKinds, sessionKinds)
 
 func together(all ...map[string]func(*hand) *Command) map[string]func(*hand) *Command {
 	one := map[string]func(*hand) *Command{}
@@ -99,7 +97,7 @@ func together(all ...map[string]func(*hand) *Command) map[string]func(*hand) *Co
 var weights = map[string]int{
 	"Create": 2, "Delete": 1, "Verify": 6, "Enter": 10, "Decide": 8, "Begin": 7, "Fetch": 4, "Send": 5, "VerifyPhone": 5, "Remove": 2,
 	"CheckBrowser": 5, "SendTwoStep": 4, "VerifyTwoStep": 5, "StartRecovery": 4, "RecoveryAct": 6, "RedeemGrant": 4, "EndTwoStep": 2, "EndTrust": 2, "ChangePassword": 2,
-	"Spend": 1,
+	"Spend": 1, "ReportDirectory": 2, "DismissWarnings": 1, "EndSession": 1, "IssueToken": 2,
 }
 
 // accountKinds make one command of a kind: by the name of Command's member. They draw commands that anybody could send,
@@ -125,7 +123,7 @@ var accountKinds = map[string]func(*hand) *Command{
 				k.Seed = nil
 			}
 		}
-		h.c.Enrol = &Enrol{Door: door, Credential: k, MACs: 1, SignIn: h.signInID(), Guarded: h.in(2)}
+		h.c.Enrol = &Enrol{Door: door, Credential: k, MACs: 1, SignIn: h.signInID()}
 		return h.c
 	},
 	"Remove": func(h *hand) *Command {
@@ -159,7 +157,7 @@ var accountKinds = map[string]func(*hand) *Command{
 	},
 	"Begin": func(h *hand) *Command {
 		b := &Begin{SignIn: h.id("s"), Nonce: h.secret(NonceSize), Device: NewDevice{Model: "Mac"}}
-		b.Purpose = evenly([]Purpose{ForDevice, ForBrowser, ForPasswordReset, ForChange}).Draw(h.rt, "purpose")
+		b.Purpose = evenly([]Purpose{ForDevice, ForBrowser, ForPasswordReset, ForChange, ForLegacy}).Draw(h.rt, "purpose")
 		if h.in(8) {
 			b.SignIn = h.signInID()
 		}
@@ -221,7 +219,6 @@ var accountKinds = map[string]func(*hand) *Command{
 	},
 	"AddPhone": func(h *hand) *Command {
 		h.c.AddPhone = &AddPhone{Phone: Phone{ID: h.id("p"), Number: h.one("+14155550100", "+14155550101", "+14155550102")}, SignIn: h.signInID()}
-		h.c.AddPhone.Guarded = h.in(2)
 		return h.c
 	},
 	"EditPhone": func(h *hand) *Command {
@@ -286,7 +283,7 @@ var accountKinds = map[string]func(*hand) *Command{
 		return h.c
 	},
 	"Lose": func(h *hand) *Command {
-		h.c.Lose = &Lose{Device: h.credential(), Erased: h.in(2)}
+		h.c.Lose = &Lose{Device: h.credential(), Erased: h.in(3), SignIn: h.one("", h.signInID())}
 		return h.c
 	},
 	"UpdateDevice": func(h *hand) *Command {

@@ -22,12 +22,15 @@ type ledger struct {
 	tokens     []token               // that browsers were given, oldest first
 	keys       []string              // MACs of recovery keys that were made
 	grants     []string              // random bytes of those that were given
+
+	stepUpSignatures map[string][]byte // by sign-in: what its session's key signs to use it
 }
 
 func newLedger() ledger {
 	return ledger{
 		spent: map[string]bool{}, highest: map[string]otp.Step{}, statements: map[string]statement{},
 		pseudonyms: map[string]string{}, notices: map[string]string{}, gone: map[name][]Credential{},
+		stepUpSignatures: map[string][]byte{},
 	}
 }
 
@@ -52,9 +55,6 @@ type book struct {
 	charge    uint32
 	failures  uint32
 	delays    int
-	repeat    []byte // the last text that was refused after a password
-	repeatAt  Time
-	wrong     []byte // the last app password that was refused
 	counted   uint32 // attempts that no entry has yet, and their MACs
 	macs      uint32
 	link      []byte
@@ -70,6 +70,10 @@ type book struct {
 	removable Time
 	suspended map[string]bool // by id; see wholeAccount
 	everydayPage
+
+	pending    []string               // unconfirmed phones
+	dependants map[string]string      // by browser, unused seed or unconfirmed phone: the factor that has added it
+	sessions   map[string]sessionPage // by id
 }
 
 type answer struct {
@@ -90,6 +94,7 @@ func newBook() *book {
 		ends: map[string]SignInState{}, expires: map[string]Time{}, verified: map[string]Time{}, codes: map[uint32]string{},
 		answers: map[RequestID]answer{}, browsers: map[string]browserPage{}, trustedBy: map[string]bool{}, grantedBy: map[string]bool{},
 		grants: map[GrantPurpose]grantPage{}, suspended: map[string]bool{},
+		dependants: map[string]string{}, sessions: map[string]sessionPage{},
 		everydayPage: everydayPage{unused: map[string]bool{}, off: map[string][]otp.Step{}},
 	}
 }
@@ -124,6 +129,7 @@ func (h *house) note(x *deed) {
 		}
 	}
 	added, removed := x.trust()
+	x.countRareCases()
 	l.note(x)
 	b.note(x)
 	for _, id := range removed {
@@ -156,6 +162,11 @@ func (b *book) note(x *deed) {
 	b.prompts = x.promptsThen()
 	removable, everyday, suspended := x.removableThen(), x.everydayThen(), x.suspendedThen()
 	browsers, steps, recovery, grants := x.browsersThen(), x.stepsThen(), x.recoveryThen(), x.grantsThen()
+	pending, dependants, sessions := x.pendingThen(), x.dependantsThen(), x.sessionsThen()
+	revokesPasswords := x.revokesPasswords()
+
+	b.pending, b.dependants, b.sessions = pending, dependants, sessions
+	b.forgetDeadSessions(s)
 	b.browsers, b.steps, b.recovery, b.grants = browsers, steps, recovery, grants
 	b.removable, b.everydayPage, b.suspended = removable, everyday, suspended
 	if c.TrustBrowser != nil && x.done() {
@@ -170,12 +181,6 @@ func (b *book) note(x *deed) {
 	b.charge, b.failures = b.charge+charged, b.failures+failed
 	if s.RetryAt != 0 && (x.before == nil || s.RetryAt != x.before.RetryAt) {
 		b.delays++
-	}
-	if charged > 0 && c.VerifyAppPassword != nil {
-		b.wrong = c.VerifyAppPassword.MAC
-	}
-	if charged > 0 && x.policy.Level < 4 && c.Enter != nil && len(c.Enter.Repeat) > 0 {
-		b.repeat, b.repeatAt = c.Enter.Repeat, x.at
 	}
 	switch {
 	case x.d.Entry == nil:
@@ -209,7 +214,7 @@ func (b *book) note(x *deed) {
 	if q := x.turnsOn(); q != nil {
 		b.link, b.linkAt = q.Link, x.at
 	}
-	if x.revokesPasswords() {
+	if revokesPasswords {
 		clear(b.passwords)
 	}
 	for i := range s.SignIns {
@@ -232,26 +237,10 @@ func (b *book) note(x *deed) {
 		b.verified[y.ID] = x.at
 	}
 	b.denied = x.deniedThen()
-	if q := c.ChangePassword; q != nil && q.Security && x.done() {
-		maps.DeleteFunc(b.verified, func(id string, _ Time) bool { return id != q.SignIn })
-	}
-	if x.bindsAnew() {
-		clear(b.verified)
-	}
-	maps.DeleteFunc(b.verified, func(id string, _ Time) bool { return x.removesFactorOf(id) })
-}
-
-// removesFactorOf reports whether the command ends a verified sign-in by removing the credential that proved it.
-// A password change spares the sign-in that authorises it.
-func (x *deed) removesFactorOf(id string) bool {
-	signIn := x.before.SignIn(id)
-	isSpared := x.c.ChangePassword != nil && x.c.ChangePassword.SignIn == id
-	if signIn == nil || isSpared || x.policy.Level < levelProofsEndForGood {
-		return false
-	}
-
-	_, removed := x.trustNamed()
-	return slices.Contains(removed, signIn.Prover())
+	maps.DeleteFunc(b.verified, func(id string, _ Time) bool {
+		y := x.before.SignIn(id)
+		return y != nil && y.End == Verified && x.endsProofsOf(y.Prover()) && !x.spares(y)
+	})
 }
 
 // trimmed is strings.CutPrefix for what has more than the prefix.

@@ -8,13 +8,12 @@ import (
 	"slices"
 )
 
-// checkLogouts decides a command again at levelLogoutsFollowProofs, as if each of the account's credentials had just
+// checkLogouts decides a command again, as if each of the account's credentials had just
 // opened a session. It says what is wrong with the logouts of those sessions' applications.
 func checkLogouts(policy Policy, stored *State, cmd *Command) string {
 	if stored == nil || stored.Phantom {
 		return ""
 	}
-	policy.Level = levelLogoutsFollowProofs
 	now := committedTime(stored, cmd)
 	before, applications := withSessionsOfAllProvers(policy, *stored, now)
 
@@ -32,13 +31,6 @@ func checkLogouts(policy Policy, stored *State, cmd *Command) string {
 		}
 		if isDue && !slices.Contains(logouts, "expired "+session.ID) {
 			return "an application of " + session.ID + " gets no logout, because its session has expired"
-		}
-	}
-
-	policy.Level = LevelLogouts
-	for _, sid := range listLogouts(policy, before, cmd, decision, applications) {
-		if !slices.Contains(logouts, sid) {
-			return fmt.Sprintf("the application %q gets a logout only at level 8", sid)
 		}
 	}
 	return ""

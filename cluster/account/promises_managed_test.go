@@ -27,6 +27,10 @@ type employee struct {
 	pass       passLedger
 
 	isImporting bool // deletions meet OpenEnrolment
+
+	isAwaited       bool     // officers have reset the account, and its owner hasn't come back
+	isTheftReported bool     // and neither a reset nor a resumption has followed
+	addedSinceTheft []string // credentials of all kinds
 }
 
 // deliver applies a command, and checks what managed tenants promise.
@@ -35,16 +39,10 @@ func (e *employee) deliver(c *Command) {
 		return
 	}
 	before := e.states[e.name]
-	c.Strict = true // the state machine sees to this, and to Guarded
-	if c.Enrol != nil {
-		c.Enrol.Guarded = true
-	}
-	if c.AddPhone != nil {
-		c.AddPhone.Guarded = true
-	}
+	forceGuards(c)
 	policy := e.policy
 	if e.isImporting && c.Delete != nil { // the promises about additions don't hold during an import
-		policy.Level, policy.OpenEnrolment = levelManagedDeletionsWait, true
+		policy.OpenEnrolment = true
 	}
 	d := Apply(policy, before, c)
 	d.SetEntry(1)
@@ -60,10 +58,11 @@ func (e *employee) deliver(c *Command) {
 	if d.Erase {
 		stored = nil
 	}
-	if wrong := e.proofs.check(e.policy, transition{before, stored, c, &d}); wrong != "" {
+	x := e.proofs.observe(before, stored, c, &d)
+	if wrong := e.proofs.check(e.policy, x); wrong != "" {
 		e.t.Fatalf("after %s: %s", kindOf(c), wrong)
 	}
-	if wrong := e.pass.check(e.policy, transition{before, stored, c, &d}); wrong != "" {
+	if wrong := e.pass.check(e.policy, x); wrong != "" {
 		e.t.Fatalf("after %s: %s", kindOf(c), wrong)
 	}
 	switch {
@@ -85,6 +84,8 @@ func (e *employee) deliver(c *Command) {
 		return
 	}
 	e.checkAdditions(before, after, c)
+	e.checkAwaitedOwner(x)
+	e.checkTheft(x)
 	switch {
 	case (c.Reset != nil && !c.Reset.Unlock || c.InviteToAdd != nil) && done:
 		e.signed, e.signedFrom = e.tokens[len(e.tokens)-1], at+Time(e.policy.ResetWaitMinutes)*minute
@@ -120,11 +121,50 @@ func (e *employee) checkAdditions(before, after *State, c *Command) {
 			e.signed = ""
 		}
 	case c.RedeemGrant != nil: // a recovery, which has promises of its own
-		if e.policy.Level >= 5 && !before.hasFactor() {
+		if !before.hasFactor() {
 			e.t.Fatal("a recovery opens an account that waits for officers")
 		}
 	case !before.hasFactor() && !slices.ContainsFunc(before.SignIns, func(x SignIn) bool { return x.End == Verified }):
 		e.t.Fatalf("%s gives the account a new first factor, with no proof", kindOf(c))
+	}
+}
+
+// checkAwaitedOwner: a reset blocks recovery until the user enrols again, or signs in with a remaining factor.
+func (e *employee) checkAwaitedOwner(x transition) {
+	c, result := x.command, x.decision.Result
+	isFactorAccepted := result.Outcome == Accepted && result.Assurance != InvalidAssurance && result.Credential != PassID
+	isEnrolled := x.isDone() && c.Enrol != nil && c.Enrol.Invitation != "" && c.Enrol.Door != RevealedDoor
+
+	switch {
+	case c.StartRecovery != nil && e.isAwaited:
+		e.tally["a recovery after a reset"]++
+		if x.isDone() {
+			e.t.Fatal("a recovery starts after a reset")
+		}
+	case c.Reset != nil && !c.Reset.Unlock && x.isDone():
+		e.isAwaited = true
+	case isFactorAccepted, isEnrolled:
+		e.isAwaited = false
+	}
+}
+
+// checkTheft: the reset after a theft report also removes what was added since, because the thief may have added it.
+func (e *employee) checkTheft(x transition) {
+	c := x.command
+	switch {
+	case !x.isDone():
+	case c.Suspend != nil && c.Suspend.Stolen:
+		e.isTheftReported = true
+	case c.Resume != nil, c.Suspend != nil && c.Suspend.Lift: // it may all have turned up
+		e.isTheftReported, e.addedSinceTheft = false, nil
+	case c.Reset != nil && !c.Reset.Unlock:
+		if slices.ContainsFunc(e.addedSinceTheft, x.after.hasCredential) {
+			e.t.Fatalf("a reset leaves some of %q, which were added after a theft", e.addedSinceTheft)
+		}
+		e.tally["an addition after a theft"] += len(e.addedSinceTheft)
+		e.isTheftReported, e.addedSinceTheft = false, nil
+	case e.isTheftReported && (c.Enrol != nil || c.CreateAppPassword != nil):
+		e.addedSinceTheft = append(e.addedSinceTheft, x.decision.Result.Credential)
 	}
 }
 
@@ -136,8 +176,7 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 		e := &employee{house: newHouse(rt, map[string]int{}), name: names[0]}
 		e.furnish(rt, e.name) // before the tenant is managed
 		e.tally, e.policy = tally, policies[0]
-		e.policy.Level, e.policy.Managed, e.policy.ResetWaitMinutes = evenly([]uint32{4, 5, 5}).Draw(rt, "level"), true,
-			evenly([]uint16{0, 60}).Draw(rt, "wait")
+		e.policy.Managed, e.policy.ResetWaitMinutes = true, evenly([]uint16{0, 60}).Draw(rt, "wait")
 		send := func(rt *rapid.T, set func(*hand)) { h := e.hand(rt, e.name); set(h); e.deliver(h.c) }
 		token := func() [sha256.Size]byte {
 			e.tokens = append(e.tokens, string(rune('a'+len(e.tokens))))
@@ -160,9 +199,10 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 		rt.Repeat(map[string]func(*rapid.T){
 			"tick":     func(rt *rapid.T) { e.now += evenly([]Time{second, 30 * second, hour, 7 * day}).Draw(rt, "time") },
 			"anything": other(others...),
-			"everyday": other("Create", "Enrol", "Verify", "Verify", "AddPhone", "EnrolTwoStep", "Veto", "Suspend", "Lose"),
+			"everyday": other("Create", "Enrol", "Verify", "Verify", "AddPhone", "EnrolTwoStep", "Veto",
+				"Suspend", "Lose", "StartRecovery"),
 			"leave or come back": func(rt *rapid.T) {
-				e.isImporting = e.policy.Level > 4 && rapid.Bool().Draw(rt, "import")
+				e.isImporting = rapid.Bool().Draw(rt, "import")
 				send(rt, func(h *hand) {
 					if h.c.Suspend = (&Suspend{Lift: true}); h.in(2) {
 						h.c.Suspend, h.c.Delete = nil, &Delete{Leaver: h.in(3)}
@@ -178,6 +218,10 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 						h.c.Reset.Credentials = []string{h.credential(), h.phone(false)}
 					}
 				})
+			},
+			"report a theft": func(rt *rapid.T) {
+				send(rt, func(h *hand) { h.c.Suspend = &Suspend{Credentials: []string{h.credential()}, Stolen: true} })
+				other("CreateAppPassword", "Enrol")(rt)
 			},
 			"invite to add": func(rt *rapid.T) {
 				send(rt, func(h *hand) { h.c.InviteToAdd = &InviteToAdd{Invitation: token()} })
@@ -211,8 +255,8 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 		"Manage done", "Invite done", "Invite had-factor", "Reset done", "Enrol not-invited", "Delete not-yet",
 		"IssuePass done", "InviteToAdd done", "Resume done",
 	}
-	if !testing.Short() { // a fifth of the histories is too few to use a pass
-		answers = append(answers, "VerifyBackupCode accepted")
+	if !testing.Short() { // a fifth of the histories is too few for these
+		answers = append(answers, "VerifyBackupCode accepted", "a recovery after a reset", "an addition after a theft")
 	}
 	for _, answer := range answers {
 		if tally[answer] == 0 && !t.Failed() {

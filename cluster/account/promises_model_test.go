@@ -4,6 +4,7 @@ package account
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -44,7 +45,6 @@ type house struct {
 	late     []*Command // evaluated, and not delivered yet
 	past     []*Command // delivered
 	tally    map[string]int
-	level    uint32 // of the cluster; 0: that of each policy
 
 	fingerprintKey uint32 // of the cluster
 }
@@ -52,7 +52,7 @@ type house struct {
 func newHouse(t *rapid.T, tally map[string]int) *house {
 	h := &house{
 		t: t, now: start, policies: map[string]Policy{}, states: map[name]*State{}, encoded: map[name][]byte{},
-		books: map[name]*book{}, ledger: newLedger(), tally: tally,
+		books: map[name]*book{}, ledger: newLedger(), proofs: newProofLedger(), tally: tally,
 	}
 	for _, n := range names {
 		h.policies[n.tenant] = policies[0]
@@ -62,9 +62,9 @@ func newHouse(t *rapid.T, tally map[string]int) *house {
 }
 
 // policies are what a tenant may change to at any moment.
-var policies = []Policy{
+var policies = atNewestLevel([]Policy{
 	{
-		AllowImport: true, AllowReveal: true, AllowAppPasswords: true, Gateway: true, AllowTwoStepImport: true, Level: 2,
+		AllowImport: true, AllowReveal: true, AllowAppPasswords: true, Gateway: true, AllowTwoStepImport: true,
 		Recovery: RecoveryPolicy{Allow: true}, Reset: ResetPolicy{ByCode: true},
 	},
 	{
@@ -74,28 +74,48 @@ var policies = []Policy{
 		WebPolicy: WebPolicy{AllowWebReset: true, WebResetDays: 1},
 	},
 	{
-		AllowReveal: true, Gateway: true, Level: 2, MaxCredentials: 3, Recovery: RecoveryPolicy{Allow: true, WaitDays: 90, FloorDays: 90},
+		AllowReveal: true, Gateway: true, MaxCredentials: 3, Recovery: RecoveryPolicy{Allow: true, WaitDays: 90, FloorDays: 90},
 		EnrolmentPolicy: EnrolmentPolicy{BornProtected: true, Platforms: []Platform{{Name: "watchOS", NoCodes: true}}, Excluded: []string{"child"}},
 		WebPolicy:       WebPolicy{NoWebDevices: true},
 	},
 	{AllowAppPasswords: true, Gateway: true, NoticesFull: true, BrowserPolicy: BrowserPolicy{NoBrowserTrust: true}, EnrolmentPolicy: EnrolmentPolicy{NoWayBack: true}},
 	{},
+	{AllowReveal: true, AllowAppPasswords: true, Gateway: true, SignedStepUps: true, Recovery: RecoveryPolicy{Allow: true}},
+})
+
+func atNewestLevel(list []Policy) []Policy {
+	for i := range list {
+		list[i].Level = NewestLevel
+	}
+	return list
+}
+
+// forceGuards sets the flags that the state machine sets in every command, whatever a node has proposed.
+func forceGuards(c *Command) {
+	c.Strict = true
+	if c.Enrol != nil {
+		c.Enrol.Guarded = true
+	}
+	if c.AddPhone != nil {
+		c.AddPhone.Guarded = true
+	}
 }
 
 // policyOdds are how often each of policies is drawn.
-var policyOdds = []int{0, 0, 0, 1, 1, 1, 2, 2, 3, 4}
+var policyOdds = []int{0, 0, 0, 1, 1, 1, 2, 2, 3, 4, 5}
 
 // deliver applies a command as an engine does, and looks at every promise.
 func (h *house) deliver(c *Command) Result {
 	x := &deed{house: h, name: name{c.Tenant, c.Account}, policy: h.policies[c.Tenant], index: h.ledger.entries}
 	x.before, x.book = h.states[x.name], h.books[x.name]
+	forceGuards(c)
 	h.nameText(c)
+	h.signStepUp(c)
 	encoded := EncodeCommand(c)
 	if x.c, x.codec = DecodeCommand(encoded); x.codec != nil {
 		h.t.Fatalf("a command that was encoded is refused: %v", x.codec)
 	}
 	x.kind = kindOf(c)
-	x.policy.Level = max(x.policy.Level, h.level)
 	x.policy.FingerprintKey = h.fingerprintKey
 	x.at = committedTime(x.before, c)
 	x.d = Apply(x.policy, x.before, x.c)
@@ -104,7 +124,7 @@ func (h *house) deliver(c *Command) Result {
 	again := Apply(x.policy, x.before, &another)
 	x.touched = !bytes.Equal(encoded, EncodeCommand(x.c)) || x.before != nil && !bytes.Equal(h.encoded[x.name], EncodeState(x.before)) ||
 		!slices.ContainsFunc(policies, func(p Policy) bool {
-			p.Level, p.FingerprintKey = x.policy.Level, h.fingerprintKey
+			p.FingerprintKey = h.fingerprintKey
 			return reflect.DeepEqual(p, x.policy)
 		})
 	x.d.SetEntry(x.index)
@@ -115,9 +135,13 @@ func (h *house) deliver(c *Command) Result {
 		made = EncodeState(x.d.Next)
 		x.after, x.codec = DecodeState(made)
 	}
+	if x.d.Next != nil && x.codec == nil { // sessions are stored beside the account
+		x.after.Sessions = *cmp.Or(x.d.Sessions, &x.d.Next.Sessions)
+	}
 	if x.d.Erase {
 		made, x.after = nil, nil
 	}
+	x.transition = h.proofs.observe(x.before, x.after, x.c, &x.d)
 	x.differs = !bytes.Equal(anonymous(&x.d), anonymous(&again)) ||
 		again.Next == nil != (x.d.Next == nil) || again.Next != nil && !bytes.Equal(made, EncodeState(again.Next))
 	if x.codec == nil {
@@ -144,6 +168,8 @@ func (h *house) deliver(c *Command) Result {
 func (h *house) redeliver(c *Command) {
 	var k Credential
 	switch {
+	case c.Begin != nil && c.Begin.Session != nil: // each sign-in has a new key
+		return
 	case c.Enrol != nil:
 		k = c.Enrol.Credential
 	case c.Enter != nil && c.Enter.Device != nil:
@@ -192,8 +218,7 @@ func anonymous(d *Decision) []byte {
 func TestPromises(t *testing.T) {
 	var drawn []string // each kind as often as it is to be drawn
 	for _, kind := range commandKindNames {
-		if slices.Contains(slices.Concat(managedKinds, passkeyKinds, personKinds,
-			refusalKinds, []string{"ReportDirectory", "IssueToken", "EndSession", "DismissWarnings"}), kind) {
+		if slices.Contains(slices.Concat(managedKinds, passkeyKinds, personKinds, refusalKinds), kind) {
 			continue
 		}
 		if generators[kind] == nil {
@@ -223,28 +248,26 @@ func TestPromises(t *testing.T) {
 		}
 		act := func(rt *rapid.T) {
 			n := evenly(names).Draw(rt, "account")
+			if evenly(times[:3]).Draw(rt, "after a step-up") == 3 {
+				h.prove(rt, n, ForChange)
+			}
 			for range evenly(times[:]).Draw(rt, "acts") {
 				h.deliver(make(rt, evenly(drawn).Draw(rt, "kind"), n))
 			}
 		}
 		whose := func(rt *rapid.T) name { return evenly(names).Draw(rt, "account") }
-		h.level = evenly([]uint32{0, 4, 5, 5}).Draw(rt, "level")
 		h.changeFingerprintKey(rt)
 		for _, n := range names {
 			h.policies[n.tenant] = policies[0]
 			h.furnish(rt, n)
-			h.policies[n.tenant] = policies[evenly(policyOdds[:8]).Draw(rt, "policy")]
+			h.changePolicy(n.tenant, policies[evenly(policyOdds[:8]).Draw(rt, "policy")])
 		}
 		rt.Repeat(map[string]func(*rapid.T){
 			"tick": func(rt *rapid.T) {
 				h.now += evenly([]Time{1, second, second, 30 * second, 30 * second, minute, minute, 10 * minute, hour, day, 14*day - hour}).Draw(rt, "time")
 			},
 			"policy": func(rt *rapid.T) {
-				n := whose(rt)
-				h.policies[n.tenant] = policies[evenly(policyOdds).Draw(rt, "policy")]
-				if evenly(times[:4]).Draw(rt, "upgrade") == 4 {
-					h.upgrade()
-				}
+				h.changePolicy(whose(rt).tenant, policies[evenly(policyOdds).Draw(rt, "policy")])
 				h.changeFingerprintKey(rt)
 			},
 			"act":      act,
@@ -282,6 +305,9 @@ func TestPromises(t *testing.T) {
 			"harass":          func(rt *rapid.T) { h.harass(rt, whose(rt)) },
 			"ignore":          func(rt *rapid.T) { h.ignoreSignIns(rt, whose(rt)) },
 			"sign in":         func(rt *rapid.T) { h.signIn(rt, whose(rt), ForBrowser) },
+			"sign in again":   func(rt *rapid.T) { h.signInAgain(rt, whose(rt)) },
+			"break in":        func(rt *rapid.T) { h.breakIn(rt, whose(rt)) },
+			"break in again":  func(rt *rapid.T) { h.breakIn(rt, whose(rt)) },
 			"guess": func(rt *rapid.T) {
 				n := whose(rt)
 				guesses := h.guesses(n)
@@ -339,6 +365,10 @@ func reached(tally map[string]int) (deeds int, missing []string) {
 		"RecoveryAct bad-signature", "RedeemGrant wrong", "RedeemGrant stale", "Delete not-yet", "Remove not-yet", "StartRecovery too-soon", "StartRecovery exists",
 		"Verify suspended", "Enter suspended", "Decide suspended", "VerifyBackupCode wrong", "MakeBackupCodes step-up-needed",
 		"Verify with an outdated key", "Enter with an outdated key",
+		string(suspension), string(disabling), string(directoryChange), string(portalChange), string(changeAtRisk),
+		string(loss), string(signOut), "a browser ends with its factor", "a seed ends with its proof",
+		"a phone ends with its proof", "the first factor ends an app password", "the last phone is removed",
+		"a step-up outlives its factor", "a step-up is borrowed", "tokens are passed on", "a policy ends proofs",
 	} {
 		if tally[answer] == 0 {
 			missing = append(missing, answer)

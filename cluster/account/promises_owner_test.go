@@ -13,13 +13,13 @@ import (
 )
 
 // ownerModel predicts which credentials and step-ups an account has while its owner adds, suspends and removes some.
-// A history is shorter than the life of a step-up, and may begin below feature level 7.
+// A history is shorter than the life of a step-up.
 type ownerModel struct {
 	*world
 	rt *rapid.T
 
 	factors    map[string]bool
-	dependants map[string]string // the factor of each; empty if it was added below level 7
+	dependants map[string]string // the factor of each
 	suspended  map[string]bool
 	stepUps    map[string]modelStepUp
 	serial     int
@@ -45,7 +45,6 @@ func TestPromisesToAnOwner(t *testing.T) {
 			acts := []func(){
 				m.signIn, m.signIn, m.trustNewBrowser, m.showNewSeed, m.showNewSeed, m.addPendingPhone,
 				m.removeFactor, m.removeFactor, m.suspendAny, m.loseDevice, m.reportPassword, m.tightenPolicy,
-				func() { m.policy.Level = 7 },
 			}
 
 			m.signIn()
@@ -63,15 +62,13 @@ func newOwnerModel(t *testing.T, rt *rapid.T) *ownerModel {
 	w.phone("number", "+41445550100")
 	w.want(Done, w.authenticator("fob", ImportedDoor))
 	w.now += dayLength
-	w.policy.Level, w.policy.CooldownSeconds = evenly([]uint32{6, 7, 7}).Draw(rt, "level"), 1
+	w.policy.CooldownSeconds = 1
 
 	return &ownerModel{
 		world: w, rt: rt, factors: map[string]bool{"device": true, "number": true, "fob": true},
 		dependants: map[string]string{}, suspended: map[string]bool{}, stepUps: map[string]modelStepUp{},
 	}
 }
-
-func (m *ownerModel) hasNewRules() bool { return m.policy.Level >= 7 }
 
 func (m *ownerModel) newID(kind string) string {
 	m.serial++
@@ -134,12 +131,7 @@ func (m *ownerModel) signInFor(purpose Purpose) string {
 	return id
 }
 
-func (m *ownerModel) noteDependant(id, signIn string) {
-	m.dependants[id] = ""
-	if m.hasNewRules() {
-		m.dependants[id] = m.stepUps[signIn].factor
-	}
-}
+func (m *ownerModel) noteDependant(id, signIn string) { m.dependants[id] = m.stepUps[signIn].factor }
 
 func (m *ownerModel) trustNewBrowser() {
 	if signIn := m.signInFor(ForBrowser); signIn != "" {
@@ -155,12 +147,10 @@ func (m *ownerModel) showNewSeed() {
 		return
 	}
 
-	c := strict(m.authenticator(id, RevealedDoor))
+	c := m.authenticator(id, RevealedDoor)
 	c.Enrol.Guarded, c.Enrol.SignIn = true, signIn
 	m.want(Done, c)
-	if m.hasNewRules() || len(m.factors) == 0 {
-		maps.DeleteFunc(m.dependants, func(id, _ string) bool { return strings.HasPrefix(id, "seed") })
-	}
+	maps.DeleteFunc(m.dependants, func(id, _ string) bool { return strings.HasPrefix(id, "seed") })
 	m.noteDependant(id, signIn)
 
 	methods, _ := m.state.ListInheritedMethods(m.policy, id, m.now)
@@ -175,7 +165,7 @@ func (m *ownerModel) addPendingPhone() {
 		return
 	}
 
-	c := strict(m.addPhone(id, fmt.Sprintf("+414455502%02d", m.serial)))
+	c := m.addPhone(id, fmt.Sprintf("+414455502%02d", m.serial))
 	c.AddPhone.Guarded, c.AddPhone.SignIn = true, signIn
 	m.want(Done, c)
 	m.noteDependant(id, signIn)
@@ -186,10 +176,10 @@ func (m *ownerModel) closeFactor(closed, spared string) {
 	maps.DeleteFunc(m.stepUps, func(id string, x modelStepUp) bool { return x.factor == closed && id != spared })
 	maps.DeleteFunc(m.dependants, func(id, factor string) bool {
 		switch {
-		case !m.hasNewRules() || m.suspended[id]:
+		case m.suspended[id]:
 			return false
 		case strings.HasPrefix(id, "browser"):
-			return factor == closed || factor == ""
+			return factor == closed
 		}
 		return factor == closed && spared == ""
 	})
@@ -210,14 +200,14 @@ func (m *ownerModel) removeFactor() {
 
 	switch isLast := len(m.factors) == 1; {
 	case id == "number" && signIn == "":
-		m.want(StepUp, strict(c))
-	case id == "number" && (isLast || !m.hasNewRules()):
-		m.want(LastPhone, strict(c))
+		m.want(StepUp, c)
+	case id == "number" && isLast:
+		m.want(LastPhone, c)
 	case isLast && m.stepUps[signIn].purpose != ForChange:
-		m.want(NotYet, strict(c))
+		m.want(NotYet, c)
 	default:
-		m.want(Done, strict(c))
-		if !m.hasNewRules() || m.stepUps[signIn] != (modelStepUp{id, ForChange}) {
+		m.want(Done, c)
+		if m.stepUps[signIn] != (modelStepUp{id, ForChange}) {
 			signIn = ""
 		}
 		delete(m.factors, id)
@@ -243,20 +233,25 @@ func (m *ownerModel) loseDevice() {
 		return
 	}
 
-	c := strict(m.lose("device", false))
+	c := m.lose("device", false)
 	c.Lose.SignIn = drawKey(m.rt, m.stepUps)
 	m.want(Done, c)
 
 	delete(m.factors, "device")
-	m.closeFactor("device", "")
-	maps.DeleteFunc(m.dependants, func(id, _ string) bool { return m.hasNewRules() && strings.HasPrefix(id, "browser") })
+	maps.DeleteFunc(m.stepUps, func(id string, x modelStepUp) bool { return id != c.Lose.SignIn || x.factor == "device" })
+
+	// Suspensions keep only an unconfirmed phone, and the seed of an account without a factor.
+	maps.DeleteFunc(m.dependants, func(id, _ string) bool {
+		isRevoked := strings.HasPrefix(id, "browser") || (strings.HasPrefix(id, "seed") && len(m.factors) > 0)
+		return isRevoked || !m.suspended[id]
+	})
 }
 
 func (m *ownerModel) reportPassword() {
 	m.want(Done, m.changePassword(ChangePassword{}))
 	clear(m.stepUps)
-	maps.DeleteFunc(m.dependants, func(id, factor string) bool {
-		return factor != "" && !m.suspended[id] && !strings.HasPrefix(id, "browser")
+	maps.DeleteFunc(m.dependants, func(id, _ string) bool {
+		return !m.suspended[id] && !strings.HasPrefix(id, "browser")
 	})
 }
 

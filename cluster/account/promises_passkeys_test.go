@@ -40,6 +40,7 @@ func (g *siege) deliver(c *Command) Result {
 	if c.Validate() != nil {
 		return Result{}
 	}
+	forceGuards(c)
 	before := g.states[g.name]
 	encoded := EncodeState(before)
 	d := Apply(g.policy, before, c)
@@ -57,13 +58,12 @@ func (g *siege) deliver(c *Command) Result {
 	if d.Erase {
 		after = nil
 	}
-	var wrong string
+	findBrokenPromise := g.broken
 	if g.otherPromises != nil {
-		wrong = g.otherPromises(before, after, c, &d)
-	} else {
-		wrong = cmp.Or(g.broken(before, after, c, &d), g.proofs.check(g.policy, transition{before, after, c, &d}))
+		findBrokenPromise = g.otherPromises
 	}
-	if wrong != "" {
+	x := g.proofs.observe(before, after, c, &d)
+	if wrong := cmp.Or(findBrokenPromise(before, after, c, &d), g.proofs.check(g.policy, x)); wrong != "" {
 		g.t.Fatalf("%s, answered %v: %s", kindOf(c), d.Result.Outcome, wrong)
 	}
 	for _, n := range d.Notices {
@@ -233,7 +233,6 @@ func TestPromisesOfKeysOnly(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &siege{house: newHouse(rt, map[string]int{}), name: names[0], meant: map[string][2]string{}, told: map[NoticeKind]Time{}}
 		g.policy = policies[0]
-		g.policy.Level = evenly([]uint32{4, 5, 5}).Draw(rt, "level")
 		g.policy.PasskeyPolicy = PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
 		g.policy.Managed, g.policy.OpenEnrolment = rapid.Bool().Draw(rt, "managed"), rapid.Bool().Draw(rt, "open")
 		defer func() {

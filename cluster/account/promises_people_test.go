@@ -4,6 +4,8 @@ package account
 
 import (
 	"fmt"
+	"maps"
+	"reflect"
 	"slices"
 
 	"pgregory.net/rapid"
@@ -23,17 +25,98 @@ func (h *house) plain(n name) *hand {
 	}}
 }
 
+// send delivers a command from a node that is right.
+func (h *house) send(rt *rapid.T, n name, set func(x *hand)) Result {
+	x := h.plain(n)
+	x.rt = rt
+	set(x)
+	return h.deliver(x.c)
+}
+
+// maybe sends a command two times of three.
+func (h *house) maybe(rt *rapid.T, n name, set func(x *hand)) {
+	if evenly(times[:3]).Draw(rt, "maybe") > 1 {
+		h.send(rt, n, set)
+	}
+}
+
+// begin begins a sign-in, and returns its id.
+func (h *house) begin(n name, purpose Purpose, hasSession bool) string {
+	c := h.plain(n).c
+	c.Begin = &Begin{SignIn: h.id("s"), Nonce: h.secret(NonceSize), Purpose: purpose}
+	if hasSession {
+		h.addSession(c.Begin)
+	}
+
+	h.deliver(c)
+	return c.Begin.SignIn
+}
+
+// finish types the right code of any seed, phone or backup code into a sign-in, half a minute later.
+func (h *house) finish(rt *rapid.T, n name, signIn string) {
+	b := h.books[n]
+	factors := slices.Concat(slices.Sorted(maps.Keys(b.trusted)), slices.Sorted(maps.Keys(b.phones)), b.backup)
+	if len(factors) == 0 {
+		return
+	}
+
+	h.now += 30 * second
+	factor := evenly(factors).Draw(rt, "factor")
+	if slices.Contains(b.backup, factor) {
+		h.send(rt, n, func(x *hand) {
+			x.c.VerifyBackupCode = &VerifyBackupCode{MAC: []byte(factor), SignIn: signIn, MACs: 1}
+		})
+		return
+	}
+
+	if b.phones[factor] != "" {
+		h.send(rt, n, func(x *hand) { x.c.Send = &Send{SignIn: signIn, Phone: factor} })
+	}
+	h.send(rt, n, func(x *hand) { x.enterRightCode(signIn, factor) })
+}
+
+// enterRightCode types a seed's code into a sign-in, or else the code that was sent for it.
+func (h *hand) enterRightCode(signIn, factor string) {
+	h.c.Enter = &Enter{SignIn: signIn, Keys: h.s.Keys, Made: h.s.Channels.Made, Evaluated: true, MACs: 4}
+	h.c.Enter.Repeat = h.secret(RepeatSize)
+
+	if seed := h.s.Find(factor); seed != nil {
+		h.c.Enter.Matches = []Match{{factor, findCurrentStep(seed, h.now)}}
+	} else if y := h.s.SignIn(signIn); y != nil {
+		h.c.Enter.Codes = y.Codes
+	}
+}
+
+// prove is an owner who signs in without a mistake, in the portal or elsewhere. It returns the sign-in's id.
+func (h *house) prove(rt *rapid.T, n name, purpose Purpose) string {
+	signIn := h.begin(n, purpose, rapid.Bool().Draw(rt, "in the portal"))
+	h.finish(rt, n, signIn)
+	return signIn
+}
+
+// withStepUp sends a command of a kind after a sign-in for a change, which it names if it can.
+func (h *house) withStepUp(rt *rapid.T, n name, kind string) {
+	signIn := h.prove(rt, n, ForChange)
+	h.send(rt, n, func(x *hand) {
+		generators[kind](x)
+		if field := reflect.ValueOf(*x.c).FieldByName(kind).Elem().FieldByName("SignIn"); field.IsValid() {
+			field.SetString(signIn)
+		}
+	})
+}
+
 // furnish makes an account as it is after some time, or leaves the name without one.
 func (h *house) furnish(rt *rapid.T, n name) {
 	as := evenly(times[:5]).Draw(rt, "furnished")
 	if as == 5 {
 		return
 	}
+	const pace = 30 * second // so that one step-up is enough
 	do := func(set func(c *Command)) {
 		x := h.plain(n)
 		set(x.c)
 		h.deliver(x.c)
-		h.now += minute
+		h.now += pace
 	}
 	if evenly(times[:4]).Draw(rt, "born protected") == 4 {
 		h.policies[n.tenant] = policies[2]
@@ -43,16 +126,20 @@ func (h *house) furnish(rt *rapid.T, n name) {
 	if as == 1 {
 		return
 	}
-	var device string
-	for range 2 {
-		do(func(c *Command) {
-			x := h.plain(n)
-			x.rt = rt
-			c.Enrol = &Enrol{Credential: x.device(), Door: SealedDoor, MACs: 1}
-			device = c.Enrol.Credential.ID
-		})
+	var device, signIn string
+	enrol := func(c *Command) {
+		x := h.plain(n)
+		x.rt = rt
+		c.Enrol = &Enrol{Credential: x.device(), Door: SealedDoor, SignIn: signIn, MACs: 1}
+		device = c.Enrol.Credential.ID
 	}
-	do(func(c *Command) { c.AddPhone = &AddPhone{Phone: Phone{ID: "p-" + device, Number: "+14155550100"}} })
+	do(enrol)
+	signIn = h.begin(n, ForChange, false)
+	h.finish(rt, n, signIn)
+	do(enrol)
+	do(func(c *Command) {
+		c.AddPhone = &AddPhone{Phone: Phone{ID: "p-" + device, Number: "+14155550100"}, SignIn: signIn}
+	})
 	do(func(c *Command) { c.SendPhone = &SendPhone{Phone: "p-" + device} })
 	if evenly(times[:2]).Draw(rt, "mistyped") == 2 {
 		do(func(c *Command) {
@@ -67,21 +154,25 @@ func (h *house) furnish(rt *rapid.T, n name) {
 	})
 	mac := h.secret(MACSize)
 	do(func(c *Command) {
-		c.CreateAppPassword = &CreateAppPassword{Password: AppPassword{ID: "a-" + device, MAC: mac}, MACs: 1}
+		c.CreateAppPassword = &CreateAppPassword{Password: AppPassword{ID: "a-" + device, MAC: mac}, SignIn: signIn, MACs: 1}
 	})
 	do(func(c *Command) { c.VerifyAppPassword = &VerifyAppPassword{MAC: mac, MACs: 1} })
 	if evenly(times[:4]).Draw(rt, "a password runs out") == 4 { // at the very moment at which it is used
-		brief := AppPassword{ID: "b-" + device, MAC: h.secret(MACSize), Expires: h.now + minute}
-		do(func(c *Command) { c.CreateAppPassword = &CreateAppPassword{Password: brief, MACs: 1} })
+		brief := AppPassword{ID: "b-" + device, MAC: h.secret(MACSize), Expires: h.now + pace}
+		do(func(c *Command) { c.CreateAppPassword = &CreateAppPassword{Password: brief, SignIn: signIn, MACs: 1} })
 		do(func(c *Command) { c.VerifyAppPassword = &VerifyAppPassword{MAC: brief.MAC, MACs: 1} })
 	}
 	if as == 2 && evenly(times[:3]).Draw(rt, "older") > 1 {
 		do(func(c *Command) {
-			c.EnrolTwoStep = &EnrolTwoStep{Imported: true, Phones: []StepPhone{{ID: "t-" + device, Number: "+14155550120"}}}
+			phones := []StepPhone{{ID: "t-" + device, Number: "+14155550120"}}
+			c.EnrolTwoStep = &EnrolTwoStep{Imported: true, Phones: phones, SignIn: signIn}
 		})
 	}
 	if as > 2 {
 		do(func(c *Command) { c.Protect = &Protect{Own: device, Link: h.secret(LinkSize)} })
+	}
+	if link := h.states[n].Enrolment.Link; len(link) > 0 && evenly(times[:6]).Draw(rt, "turned off again") == 6 {
+		do(func(c *Command) { c.Unprotect = &Unprotect{Link: link, Matched: true, MACs: 1} })
 	}
 }
 
@@ -91,6 +182,9 @@ func (h *house) signIn(rt *rapid.T, n name, purpose Purpose) (signIn string) {
 	x := h.plain(n)
 	x.c.Begin = &Begin{SignIn: h.id("s"), Nonce: h.secret(NonceSize), Purpose: purpose}
 	signIn = x.c.Begin.SignIn
+	if evenly(times[:3]).Draw(rt, "in the portal") == 3 {
+		h.addSession(x.c.Begin)
+	}
 	if len(x.s.Credentials) > 0 && evenly(times[:3]).Draw(rt, "on a device of theirs") == 3 {
 		x.c.Begin.Own = evenly(x.s.Credentials).Draw(rt, "own").ID
 	}

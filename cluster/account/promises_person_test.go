@@ -36,7 +36,8 @@ type member struct {
 
 // deliver applies a command, and checks what is promised about people.
 func (m *member) deliver(c *Command) {
-	if c.Strict = true; c.Validate() != nil {
+	forceGuards(c)
+	if c.Validate() != nil {
 		return
 	}
 	before := m.states[m.name]
@@ -52,7 +53,7 @@ func (m *member) deliver(c *Command) {
 			m.t.Fatalf("after %s, the state can't be read: %v", kindOf(c), err)
 		}
 	}
-	if wrong := m.proofs.check(m.policy, transition{before, after, c, &d}); wrong != "" {
+	if wrong := m.proofs.check(m.policy, m.proofs.observe(before, after, c, &d)); wrong != "" {
 		m.t.Fatalf("after %s: %s", kindOf(c), wrong)
 	}
 	m.checkResult(before, c, &d)
@@ -111,7 +112,7 @@ func (m *member) follow(after *State, c *Command, outcome Outcome) {
 		if m.byDirectory = !c.Suspend.Lift; c.Suspend.Lift && m.deleter == deletedByDirectory {
 			m.deleter = nobodyDeleted
 		}
-	case c.Suspend != nil && c.Suspend.Credential == "":
+	case c.Suspend != nil && c.Suspend.Credential == "" && len(c.Suspend.Credentials) == 0:
 		if m.byHand = !c.Suspend.Lift; c.Suspend.Lift && m.deleter == deletedByHand {
 			m.deleter = nobodyDeleted
 		}
@@ -141,7 +142,7 @@ func TestPromisesAboutPeople(t *testing.T) {
 		if rapid.Bool().Draw(rt, "older account") {
 			m.furnish(rt, m.name)
 		}
-		m.tally, m.policy.Level, m.policy.Managed = tally, 5, evenly([]bool{true, true, false}).Draw(rt, "managed")
+		m.tally, m.policy.Managed = tally, evenly([]bool{true, true, false}).Draw(rt, "managed")
 		send := func(set func(*hand)) func(*rapid.T) {
 			return func(rt *rapid.T) { h := m.hand(rt, m.name); set(h); m.deliver(h.c) }
 		}

@@ -8,9 +8,10 @@ import (
 	"slices"
 )
 
-// proofLedger is what an onlooker knows of proofs. All three models keep one, and call check after each command.
+// proofLedger is what an onlooker knows of proofs. A model calls observe and then check after each command.
 type proofLedger struct {
-	endedGenerations map[string]string // the credential of each
+	endedGenerations map[string]string    // the credential of each
+	risks            map[string]*riskPage // by the account's salt
 }
 
 // transition is one command with the states around it. after is nil if the account was erased.
@@ -18,6 +19,27 @@ type transition struct {
 	before, after *State
 	command       *Command
 	decision      *Decision
+	events        []event
+}
+
+func newProofLedger() proofLedger {
+	return proofLedger{endedGenerations: map[string]string{}, risks: map[string]*riskPage{}}
+}
+
+// observe notes a command, and returns it with the events that it is.
+func (l *proofLedger) observe(before, after *State, c *Command, d *Decision) transition {
+	x := transition{before: before, after: after, command: c, decision: d}
+	if before != nil && after != nil {
+		x.events = l.riskOf(after).follow(x)
+	}
+	return x
+}
+
+func (l *proofLedger) riskOf(s *State) *riskPage {
+	if l.risks[string(s.Salt)] == nil {
+		l.risks[string(s.Salt)] = &riskPage{}
+	}
+	return l.risks[string(s.Salt)]
 }
 
 // check says what is wrong: a proof has outlasted an event that ends it, has come back, or has ended without such an event.
@@ -25,12 +47,16 @@ func (l *proofLedger) check(p Policy, x transition) string {
 	if wrong := checkLogouts(p, x.before, x.command); wrong != "" {
 		return wrong
 	}
-	if p.Level < 5 || x.before == nil || x.before.Phantom {
+	if x.before == nil || x.before.Phantom {
 		return ""
 	}
-	if l.endedGenerations == nil {
-		l.endedGenerations = map[string]string{}
+	if wrong := x.checkRevocations(); wrong != "" {
+		return wrong
 	}
+	if x.after != nil && x.after.AtRiskSince() != l.riskOf(x.after).since() {
+		return fmt.Sprintf("it is at risk since %d, after %+v", x.after.AtRiskSince(), *l.riskOf(x.after))
+	}
+
 	for _, id := range listProvers(x.before) {
 		was, is := x.before.ProofGeneration(id), ""
 		if x.after != nil {
@@ -50,7 +76,7 @@ func (l *proofLedger) check(p Policy, x transition) string {
 	}
 	for i := range x.before.SignIns {
 		y := &x.before.SignIns[i]
-		if y.End == Verified && x.endsProofsOf(y.Prover()) && y.ID != x.sparedSignIn() && x.after.SignIn(y.ID) != nil {
+		if y.End == Verified && x.endsProofsOf(y.Prover()) && !x.spares(y) && x.after.SignIn(y.ID) != nil {
 			return "the sign-in " + y.ID + " outlasts its proof"
 		}
 	}
@@ -80,15 +106,20 @@ func (x transition) isDone() bool {
 
 func (x transition) endsAllProofs() bool {
 	switch c := x.command; {
-	case x.after == nil, x.before.Management.Erase == 0 && x.after.Management.Erase != 0:
+	case x.before == nil:
+		return false
+	case x.after == nil, x.before.Management.Erase == 0 && x.after.Management.Erase != 0, x.revokes(sessionAccess):
 		return true
 	case !x.isDone():
 		return false
-	case c.Suspend != nil:
-		return !c.Suspend.Lift && c.Suspend.Credential == "" && len(c.Suspend.Credentials) == 0 && x.before.Suspended == 0
+	case c.Veto != nil: // of a new passkey
+		return len(x.after.Suspensions) > len(x.before.Suspensions)
+	case c.Reset != nil:
+		return !c.Reset.Unlock
+	case c.SetKeysOnly != nil:
+		return c.SetKeysOnly.On
 	default:
-		return c.Reset != nil && !c.Reset.Unlock || c.SetKeysOnly != nil && c.SetKeysOnly.On ||
-			c.ChangePassword != nil && c.ChangePassword.Security || c.RedeemGrant != nil && c.RedeemGrant.Purpose == GrantRecovery
+		return c.RedeemGrant != nil
 	}
 }
 
@@ -104,41 +135,33 @@ func (x transition) endsProofsOf(id string) bool {
 	return x.isDone() && (x.command.MakeBackupCodes != nil && id == BackupCodesID || x.command.IssuePass != nil && id == PassID)
 }
 
-// sparedSignIn is the one with which the owner has made the change.
-func (x transition) sparedSignIn() string {
-	switch c := x.command; {
-	case c.SetKeysOnly != nil:
-		return c.SetKeysOnly.SignIn
-	case c.ChangePassword != nil:
-		return c.ChangePassword.SignIn
-	case c.MakeBackupCodes != nil:
-		return c.MakeBackupCodes.SignIn
+// spares reports whether a verified sign-in is the one with which the owner has made the change, and may go on.
+func (x transition) spares(y *SignIn) bool {
+	c := x.command
+	switch {
+	case c.RedeemGrant != nil:
+		return c.RedeemGrant.Purpose == GrantReset && y.Granted
+	case y.ID != c.FindStepUp():
+		return false
+	case c.Lose != nil: // the finder may have signed in with the lost device
+		return y.Prover() != c.Lose.Device
+	case c.Remove != nil, c.EditPhone != nil:
+		return y.Purpose == ForChange
 	}
-	return ""
+	return c.SetKeysOnly != nil || c.ChangePassword != nil || c.MakeBackupCodes != nil
 }
 
-func (x *deed) asTransition() transition { return transition{x.before, x.after, x.c, &x.d} }
-
-func (x *deed) revivesProof() string { return x.house.proofs.check(x.policy, x.asTransition()) }
-
-// endsAllProofs is true from feature level 5 on, for an account that stays.
-func (x *deed) endsAllProofs() bool {
-	return x.policy.Level >= 5 && x.before != nil && x.after != nil && x.asTransition().endsAllProofs()
-}
+func (x *deed) revivesProof() string { return x.house.proofs.check(x.policy, x.transition) }
 
 // isExpiredSeed says that a seed was shown 30 days ago, and never used.
 func (x *deed) isExpiredSeed(id string) bool {
-	return x.policy.Level >= 5 && x.book.unused[id] && x.at >= x.before.Find(id).Added+30*day
+	return x.book.unused[id] && x.at >= x.before.Find(id).Added+30*day
 }
 
-// expiredSeeds are the unused seeds that must be gone after the deed: it has an entry that can record that, or it suspends an account
-// with a factor.
+// expiredSeeds are the unused seeds that must be gone after the deed, if it has an entry that can record that.
 func (x *deed) expiredSeeds() []string {
 	if x.d.Next == nil || x.d.Entry == nil {
 		return nil
-	}
-	if x.c.Suspend != nil && x.endsAllProofs() && x.before.hasFactor() {
-		return slices.Sorted(maps.Keys(x.book.unused))
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.book.unused)), func(id string) bool { return !x.isExpiredSeed(id) })
 }
@@ -151,8 +174,8 @@ func (x *deed) usesExpiredSeed() string {
 }
 
 func (x *deed) findsNoPlace() string {
-	if x.policy.Level >= 5 && x.c.Begin != nil && x.r.Outcome == TooMany {
-		return "other sign-ins keep it out"
+	if x.c.Begin != nil && (x.r.Outcome == TooMany || x.r.Outcome == Full) {
+		return "other sign-ins, or notices that wait, keep it out"
 	}
 	return ""
 }

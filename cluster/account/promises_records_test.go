@@ -12,7 +12,7 @@ import (
 
 func (x *deed) repeated() string {
 	id := x.c.Request
-	if id == (RequestID{}) {
+	if id == (RequestID{}) || x.borrowsStepUp() { // it gets no answer from memory either
 		if x.r.Replayed {
 			return "it has no id"
 		}
@@ -60,10 +60,12 @@ func (x *deed) unrecorded() string {
 		}
 		return ""
 	}
+	// These share the outcome of the step in which they happen: uses of a key, and what the first factor ends.
+	sideEffects := []string{opSignToken, opMakeLink, opEndTwoStep, "revoke-app-password"}
 	opened := 0
 	for _, e := range entries {
-		if e.Outcome == Accepted.String() && !slices.Contains([]string{opSignToken, opMakeLink, opEndTwoStep}, e.Operation) {
-			opened++ // the others are uses of a key, in the same step
+		if e.Outcome == Accepted.String() && !slices.Contains(sideEffects, e.Operation) {
+			opened++
 		}
 	}
 	e, want, counted := entries[0], x.macCount(), uint32(0)

@@ -22,6 +22,7 @@ type countedAccount struct {
 }
 
 func (m *countedAccount) deliver(c *Command) {
+	forceGuards(c)
 	if c.Validate() != nil {
 		return
 	}
@@ -65,7 +66,7 @@ func TestPromisesAboutCountedRefusals(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		m := &countedAccount{house: newHouse(rt, map[string]int{}), policy: policies[0], unlogged: map[string]uint32{}}
 		m.furnish(rt, names[0])
-		m.tally, m.policy.Level = tally, LevelSignInFacts
+		m.tally = tally
 		send := func(times int, set func(*hand)) func(*rapid.T) {
 			return func(rt *rapid.T) {
 				for range times {

@@ -4,6 +4,7 @@ package account
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,10 +15,14 @@ import (
 func (x *deed) factorsThen() (before, after bool) {
 	added, removed := x.trustNamed()
 	used, _ := x.used()
-	others := len(x.book.phones) > 0 || x.book.steps.on
-	before = others || len(x.book.trusted) > len(x.book.unused) || len(x.book.backup) > 0
-	after = others && !((x.c.EndTwoStep != nil && x.done() || x.bindsAnew()) && len(x.book.phones) == 0) || len(x.backupThen()) > 0 ||
-		len(added) > 0 && !x.reveals() || x.c.VerifyPhone != nil && x.accepted() || x.stepsThen().on
+	phones := len(x.book.phones)
+	before = phones > 0 || x.book.steps.on || len(x.book.trusted) > len(x.book.unused) || len(x.book.backup) > 0
+
+	if x.book.phones[x.removedPhone()] != "" {
+		phones--
+	}
+	isAdded := (len(added) > 0 && !x.reveals()) || (x.c.VerifyPhone != nil && x.accepted())
+	after = isAdded || phones > 0 || len(x.backupThen()) > 0 || x.namedStepsThen().on
 	for id := range x.book.trusted {
 		after = after || !slices.Contains(removed, id) && (!x.book.unused[id] || id == used)
 	}
@@ -27,20 +32,27 @@ func (x *deed) factorsThen() (before, after bool) {
 // firstFactor says that an account without a factor got one, and that this ends its waits.
 func (x *deed) firstFactor() bool {
 	before, after := x.factorsThen()
-	return x.policy.Level >= 2 && !before && after
+	return !before && after
 }
 
 // changes says that a sign-in for a change, or two-step verification, was proved recently.
 func (x *deed) changes(signIn string) bool {
-	within := Time(x.policy.StepUpMinutes) * minute
-	if within == 0 {
-		within = 10 * minute
-	}
 	if x.book.steps.on {
 		return x.book.steps.proved > 0 && x.at-x.book.steps.proved < 10*minute && !x.barred(wholeAccount)
 	}
-	at, is := x.book.verified[signIn]
-	return is && x.at-at < within && x.before.SignIn(signIn).Purpose == ForChange && !x.barred(x.before.SignIn(signIn).By)
+	return x.isRecentSignInForChange(signIn)
+}
+
+func (x *deed) isRecentSignInForChange(signIn string) bool {
+	return x.isRecentSignIn(signIn) && x.before.SignIn(signIn).Purpose == ForChange
+}
+
+// isRecentSignIn says that a sign-in was verified within the policy's time for step-ups, and still counts.
+func (x *deed) isRecentSignIn(signIn string) bool {
+	within := Time(cmp.Or(x.policy.StepUpMinutes, 10)) * minute
+	at, isVerified := x.book.verified[signIn]
+	y := x.before.SignIn(signIn)
+	return isVerified && x.at-at < within && y != nil && y.End == Verified && !x.barred(y.By)
 }
 
 // hasty says that a command takes the account or its last factor away, or would, and that nobody proved to be the owner.
@@ -48,7 +60,7 @@ func (x *deed) hasty() bool {
 	before, after := x.factorsThen()
 	signIn := ""
 	switch c := x.c; {
-	case !c.Strict || x.silent() || x.before == nil || x.before.Phantom:
+	case x.borrowsStepUp() || x.silent() || x.before == nil || x.before.Phantom:
 		return false
 	case c.Delete != nil:
 		signIn, before, after = c.Delete.SignIn, before || x.at < x.book.removable, false
@@ -140,7 +152,6 @@ func (h *house) leave(rt *rapid.T, n name) {
 	for range evenly([]int{1, 1, 2, 3}).Draw(rt, "comes") {
 		for i := range max(1, len(credentials)) {
 			x := h.plain(n)
-			x.c.Strict = true
 			switch {
 			case one == "account" || len(credentials) == 0:
 				x.c.Delete = &Delete{SignIn: signIn}

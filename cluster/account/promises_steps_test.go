@@ -22,6 +22,17 @@ type stepPage struct {
 
 // stepsThen is what it must be after the deed.
 func (x *deed) stepsThen() stepPage {
+	p := x.namedStepsThen()
+	if p.pending && x.endsPendingPhones() {
+		return p.turnedOff()
+	}
+	return p
+}
+
+func (p stepPage) turnedOff() stepPage { return stepPage{made: p.made, sent: p.sent, wrong: p.wrong} }
+
+// namedStepsThen is stepsThen without an unconfirmed phone that ends by the way.
+func (x *deed) namedStepsThen() stepPage {
 	p := x.book.steps
 	if x.silent() {
 		return p
@@ -29,10 +40,9 @@ func (x *deed) stepsThen() stepPage {
 	if x.endsAllProofs() {
 		p.proved = 0
 	}
-	off := stepPage{made: p.made, sent: p.sent, wrong: p.wrong}
+	off := p.turnedOff()
 	switch c := x.c; {
-	case c.Create != nil && x.done(), c.EndTwoStep != nil && x.done(), x.turnsOn() != nil, x.bindsAnew(),
-		p.pending && c.ChangePassword != nil && c.ChangePassword.Security && c.Strict && x.done():
+	case c.Create != nil && x.done(), c.EndTwoStep != nil && x.done(), x.turnsOn() != nil, x.bindsAnew():
 		return off
 	case c.EnrolTwoStep != nil && x.done():
 		off.on, off.pending, off.wrong = c.EnrolTwoStep.Imported, !c.EnrolTwoStep.Imported, 0
@@ -44,7 +54,7 @@ func (x *deed) stepsThen() stepPage {
 		p.on, p.pending, p.proved, p.live, p.wrong = true, false, x.at, 0, 0
 	case c.VerifyTwoStep != nil && !c.VerifyTwoStep.Recovery && (x.r.Outcome == Wrong || x.r.Outcome == Suspended):
 		p.live, p.wrong = 0, p.wrong+1
-	case c.Suspend != nil && x.done() && !c.Suspend.Lift && !x.book.suspended[c.Suspend.Credential] && x.before.isTwoStepCredential(c.Suspend.Credential):
+	case c.Suspend != nil && slices.ContainsFunc(x.listNewSuspensions(), x.before.isTwoStepCredential):
 		p.proved = 0
 	case c.MakeRecoveryKey != nil && x.done():
 		p.key = string(c.MakeRecoveryKey.MAC)
@@ -123,9 +133,8 @@ func (h *house) twoSteps(rt *rapid.T, n name) {
 		return h.deliver(x.c)
 	}
 	if s := h.states[n]; s == nil || s.Enrolment.Mode != TwoStep {
-		do(func(c *Command) {
-			c.EnrolTwoStep = &EnrolTwoStep{Imported: true, Phones: []StepPhone{{ID: h.id("t"), Number: "+14155550121"}}}
-		})
+		signIn, phones := h.prove(rt, n, ForChange), []StepPhone{{ID: h.id("t"), Number: "+14155550121"}}
+		do(func(c *Command) { c.EnrolTwoStep = &EnrolTwoStep{Imported: true, Phones: phones, SignIn: signIn} })
 	}
 	h.now += minute
 	for range evenly([]int{0, 0, 0, 7}).Draw(rt, "asks again") {

@@ -19,20 +19,45 @@ func (x *deed) barred(by string) bool {
 	return x.book.suspended[wholeAccount] || x.book.suspended[by[strings.Index(by, "/")+1:]]
 }
 
+// listNewSuspensions lists what a Suspend names that wasn't suspended before.
+func (x *deed) listNewSuspensions() []string {
+	q := x.c.Suspend
+	if q == nil || q.Lift || !x.done() {
+		return nil
+	}
+
+	named := q.Credentials
+	if len(named) == 0 {
+		named = []string{q.Credential}
+	}
+	return copyWithout(named, func(id string) bool { return x.book.suspended[id] })
+}
+
 // suspendedThen is what must be suspended after the deed.
 func (x *deed) suspendedThen() map[string]bool {
+	then := x.namedSuspensionsThen()
+	maps.DeleteFunc(then, func(id string, _ bool) bool { return id != wholeAccount && !x.after.hasCredential(id) })
+	return then
+}
+
+func (x *deed) isSuspendedThen(id string) bool { return x.namedSuspensionsThen()[id] }
+
+// namedSuspensionsThen is suspendedThen with the credentials that the deed removes.
+func (x *deed) namedSuspensionsThen() map[string]bool {
 	then := maps.Clone(x.book.suspended)
 	switch q := x.c.Suspend; {
 	case !x.done():
 	case q != nil && q.Lift:
 		delete(then, q.Credential)
 	case q != nil:
-		then[q.Credential] = true
+		for _, id := range x.listNewSuspensions() {
+			then[id] = true
+		}
 	case x.c.MakeRecoveryKey != nil:
 		delete(then, RecoveryKeyID)
 	case x.c.MakeBackupCodes != nil:
 		delete(then, BackupCodesID)
-	case x.c.ChangePassword != nil && x.c.ChangePassword.Security && x.policy.Level >= 4:
+	case x.c.ChangePassword != nil && x.c.ChangePassword.Security:
 		spared := []string{x.c.ChangePassword.Device}
 		if y := x.before.SignIn(x.c.ChangePassword.SignIn); y != nil && y.End == Verified {
 			spared = append(spared, y.By)
@@ -43,7 +68,6 @@ func (x *deed) suspendedThen() map[string]bool {
 			}
 		}
 	}
-	maps.DeleteFunc(then, func(id string, _ bool) bool { return id != wholeAccount && !x.after.hasCredential(id) })
 	return then
 }
 
@@ -97,7 +121,9 @@ func (x *deed) unsuspended() string {
 		return fmt.Sprintf("suspended are %v, must be %v", is, then)
 	}
 	// The request decides who must be told, not the result: any command can drop an expired seed with its suspension.
-	if q := x.c.Suspend; q == nil || !x.done() || q.Lift != x.book.suspended[q.Credential] {
+	q := x.c.Suspend
+	isResumed := q != nil && q.Lift && x.done() && x.book.suspended[q.Credential]
+	if !isResumed && len(x.listNewSuspensions()) == 0 {
 		return ""
 	}
 	return x.untold(func(n *Notice) bool {
@@ -116,6 +142,9 @@ func (h *hand) suspend() *Command {
 		ids = append(ids, p.ID)
 	}
 	q := &Suspend{Credential: h.one(ids...), Lift: h.in(4)}
+	if h.in(5) { // what was on one phone, which may be stolen
+		q = &Suspend{Credentials: []string{h.credential(), h.one(ids[1:]...)}, Stolen: !h.in(3)}
+	}
 	if h.s.Suspended != 0 && !h.in(4) {
 		q = &Suspend{Lift: true}
 	}
@@ -136,7 +165,7 @@ func (h *house) steal(rt *rapid.T, n name) {
 		h.deliver(x.c)
 	}
 	evenly([]func(*rapid.T, name){h.leave, h.leave, h.browse, h.recover, h.reset, h.twoSteps}).Draw(rt, "then")(rt, n)
-	x = h.plain(n)
-	x.c.Suspend = &Suspend{Credential: suspend.Credential, Lift: true}
-	h.deliver(x.c)
+	for _, id := range append(slices.Clone(suspend.Credentials), suspend.Credential) {
+		h.send(rt, n, func(x *hand) { x.c.Suspend = &Suspend{Credential: id, Lift: true} })
+	}
 }

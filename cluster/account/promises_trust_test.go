@@ -51,7 +51,7 @@ func (x *deed) undead() string {
 			return "nobody removed phone " + id
 		}
 	}
-	if len(x.book.phones) > 0 && s.VerifiedPhones() == 0 {
+	if len(x.book.phones) > 0 && s.VerifiedPhones() == 0 && !x.mayRemoveLastPhone() {
 		return "the last phone is gone"
 	}
 	for _, k := range s.AppPasswords.List {
@@ -59,6 +59,13 @@ func (x *deed) undead() string {
 		revoked := x.revokesPasswords() || x.done() && x.c.RevokeAppPassword != nil && (x.c.RevokeAppPassword.ID == "" || x.c.RevokeAppPassword.ID == k.ID)
 		if !created && !bytes.Equal(x.book.passwords[k.ID].MAC, k.MAC) || revoked {
 			return "app password " + k.ID + " was revoked, or nobody made it"
+		}
+	}
+	for id := range x.book.passwords {
+		q := x.c.RevokeAppPassword
+		isNamed := q != nil && x.done() && (q.ID == "" || q.ID == id)
+		if s.AppPassword(id) == nil && !isNamed && !x.revokesPasswords() {
+			return "nobody revoked app password " + id
 		}
 	}
 	for _, y := range s.SignIns {
@@ -74,6 +81,17 @@ func (x *deed) undead() string {
 		}
 	}
 	return ""
+}
+
+// mayRemoveLastPhone says that the deed has a fresh proof, that protection is off, and that another factor stays.
+func (x *deed) mayRemoveLastPhone() bool {
+	isProved := x.isRecentSignIn(x.c.FindStepUp())
+	if x.book.steps.on {
+		isProved = x.changes("")
+	}
+
+	_, hasFactor := x.factorsThen()
+	return isProved && hasFactor && x.before.Enrolment.Mode != TwoFactor
 }
 
 func (x *deed) unprotected() string {
@@ -190,7 +208,7 @@ func (x *deed) flooded() string {
 }
 
 func (x *deed) outOfScope() string {
-	if x.silent() || x.r.Outcome == Locked || x.r.Outcome == Conflict || x.before == nil || x.before.Phantom {
+	if x.silent() || x.borrowsStepUp() || x.r.Outcome == Conflict || x.before == nil || x.before.Phantom {
 		return ""
 	}
 	want, most := Done, 25
@@ -200,7 +218,7 @@ func (x *deed) outOfScope() string {
 	switch c := x.c; {
 	case c.CreateAppPassword != nil && !x.policy.AllowAppPasswords:
 		want = RefusedByPolicy
-	case c.CreateAppPassword != nil && x.r.Outcome == StepUp && c.Strict && x.before.Enrolment.Mode >= TwoFactor:
+	case c.CreateAppPassword != nil && x.r.Outcome == StepUp && x.before.Enrolment.Mode >= TwoFactor:
 		want = StepUp
 	case c.CreateAppPassword != nil && len(x.book.passwords) >= most:
 		want = TooMany
@@ -244,20 +262,20 @@ func (x *deed) opens(q *VerifyAppPassword) Outcome {
 }
 
 func (x *deed) unproved() string {
-	signIn, guarded := "", false
+	signIn, guarded := "", true
 	switch c := x.c; {
 	case !x.done():
 		return ""
 	case c.AddPhone != nil:
-		signIn, guarded = c.AddPhone.SignIn, c.AddPhone.Guarded
+		signIn = c.AddPhone.SignIn
 	case c.EditPhone != nil:
 		signIn, guarded = c.EditPhone.SignIn, c.EditPhone.Guarded
-	case c.EnrolTwoStep != nil && (c.Strict || !c.EnrolTwoStep.Imported):
-		signIn, guarded = c.EnrolTwoStep.SignIn, c.Strict
+	case c.EnrolTwoStep != nil:
+		signIn = c.EnrolTwoStep.SignIn
 	case c.Enrol != nil:
-		signIn, guarded = c.Enrol.SignIn, c.Enrol.Guarded
-	case c.CreateAppPassword != nil && c.Strict && x.before.Enrolment.Mode >= TwoFactor:
-		signIn, guarded = c.CreateAppPassword.SignIn, true
+		signIn = c.Enrol.SignIn
+	case c.CreateAppPassword != nil && x.before.Enrolment.Mode >= TwoFactor:
+		signIn = c.CreateAppPassword.SignIn
 	default:
 		return ""
 	}
@@ -270,7 +288,7 @@ func (x *deed) unproved() string {
 	if recently == 0 {
 		recently = 10 * minute
 	}
-	if before, _ := x.factorsThen(); x.c.Strict && !owned { // what it has, or had until a moment ago
+	if before, _ := x.factorsThen(); !owned { // what it has, or had until a moment ago
 		owned = before || x.at < x.book.removable
 		for _, p := range x.before.Phones {
 			owned = owned && (p.Verified == 0 || x.at-p.Verified >= recently || x.barred(p.ID))

@@ -29,6 +29,7 @@ const watchedPlace = "Bergen"
 // deliver applies a command with and without the claims, and checks every promise about warnings.
 func (m *watchedAccount) deliver(c *Command, isVerified, isNewGuess bool) {
 	before := m.states[names[0]]
+	forceGuards(c)
 	if c.Validate() != nil {
 		return
 	}
@@ -101,7 +102,8 @@ func (m *watchedAccount) checkWrongCodes(before *State, c *Command, d *Decision,
 }
 
 func (m *watchedAccount) checkWarningsAndSuspenders(before, after *State, c *Command) {
-	isNewPassword := c.ChangePassword != nil || c.RedeemGrant != nil
+	isChangedInDirectory := c.ReportDirectory != nil && c.ReportDirectory.PasswordChanged != 0
+	isNewPassword := c.ChangePassword != nil || c.RedeemGrant != nil || isChangedInDirectory
 	mayEndWarning := c.isDenial() || c.DismissWarnings != nil
 	if isNewPassword {
 		m.guesses = nil
@@ -124,11 +126,10 @@ func (m *watchedAccount) checkWarningsAndSuspenders(before, after *State, c *Com
 func TestPromisesAboutWarnings(t *testing.T) {
 	tally := map[string]int{}
 	others := slices.DeleteFunc(slices.Clone(commandKindNames), func(kind string) bool { return generators[kind] == nil })
-	levels := []uint32{LevelWarnings, LevelDismissals, LevelDismissals, LevelDismissals}
 	rapid.Check(t, func(rt *rapid.T) {
 		m := &watchedAccount{house: newHouse(rt, map[string]int{}), policy: policies[0]}
 		m.furnish(rt, names[0])
-		m.tally, m.policy.Level = tally, evenly(levels).Draw(rt, "level")
+		m.tally = tally
 		send := func(times int, isNewGuess bool, generate func(*hand) *Command) func(*rapid.T) {
 			return func(rt *rapid.T) {
 				isVerified := evenly([]bool{true, true, true, false}).Draw(rt, "password verified")

@@ -19,18 +19,16 @@ func (x *deed) isWebApp(by string) bool {
 
 func (x *deed) isRefusedWebApp(by string) bool { return x.policy.NoWebDevices && x.isWebApp(by) }
 
-// trustsRefusedWebApp is about new proofs. A sign-in that the app has finished before the policy changed runs out by itself.
 func (x *deed) trustsRefusedWebApp() string {
 	added, _ := x.trust()
 	if x.policy.NoWebDevices && slices.ContainsFunc(added, func(k Credential) bool { return k.Kind == Device && k.Platform == "web" }) {
 		return "one was added"
 	}
 	c := x.c
-	usesEarlierProof := c.TrustBrowser != nil || c.MakeBackupCodes != nil || c.ResetPassword != nil && c.ResetPassword.Device == ""
-	if by, is := x.prover(); is && !usesEarlierProof && x.isRefusedWebApp(by) {
+	if by, is := x.prover(); is && x.isRefusedWebApp(by) {
 		return by + " has proved something"
 	}
-	if c.CheckDevice != nil && x.accepted() && x.policy.Level >= 5 && x.policy.NoBrowserTrust && x.isWebApp(c.CheckDevice.Device) {
+	if c.CheckDevice != nil && x.accepted() && x.policy.NoBrowserTrust && x.isWebApp(c.CheckDevice.Device) {
 		return "its signature counts, although browsers can't be trusted"
 	}
 	for _, n := range x.d.Notices {
@@ -43,7 +41,7 @@ func (x *deed) trustsRefusedWebApp() string {
 
 func (x *deed) resetsByUnfitWebApp() string {
 	q := x.c.ResetPassword
-	if q == nil || !x.done() || x.policy.Level < 5 || !x.isWebApp(q.Device) {
+	if q == nil || !x.done() || !x.isWebApp(q.Device) {
 		return ""
 	}
 	age, wait := x.at-x.before.Find(q.Device).Added, Time(cmp.Or(x.policy.WebResetDays, 7))*day
@@ -82,7 +80,7 @@ func (x *deed) listRecentPrompts() []Prompt {
 // wouldPrompt reports that the deed begins a sign-in that asks a device, or pretends to, unless it is quiet.
 func (x *deed) wouldPrompt() bool {
 	q := x.c.Begin
-	if q == nil || !x.done() || x.policy.Level < 5 {
+	if q == nil || !x.done() {
 		return false
 	}
 	for id, k := range x.book.trusted {

@@ -490,17 +490,21 @@ func TestRecoveryPolicy(t *testing.T) {
 
 // A recovery ends two-step verification, and its phones may be the only way to reach the owner.
 func TestThePhonesOfTwoStepVerificationAreToldOfARecovery(t *testing.T) {
-	for level, want := range map[uint32]int{1: 0, 2: 3} {
-		w := ann(t)
-		w.policy.Level, w.policy.AllowTwoStepImport, w.policy.Recovery = level, true, recoverable
-		w.want(Done, w.enrolSteps(true, stepPhone("t1", "+14155550120")))
-		w.want(Done, w.recover("r1"))
-		w.want(Done, w.says(EmailEvidence))
-		w.now += 4 * day
-		w.want(Done, w.claim())
-		w.want(Done, w.rebind("thief's", true))
-		if told := w.told(0, NoticeTell); len(told) != want {
-			t.Errorf("level %d: %d messages about its start, its grant and its end, want %d", level, len(told), want)
-		}
+	w := ann(t)
+	w.recoverFromTwoStep()
+	if told := w.told(0, NoticeTell); len(told) != 3 {
+		t.Errorf("%d messages about its start, its grant and its end, want 3", len(told))
 	}
+}
+
+// recoverFromTwoStep imports two-step verification, and completes a recovery.
+func (w *world) recoverFromTwoStep() {
+	w.policy.AllowTwoStepImport, w.policy.Recovery = true, recoverable
+	w.want(Done, w.enrolSteps(true, stepPhone("t1", "+14155550120")))
+	w.want(Done, w.recover("r1"))
+	w.want(Done, w.says(EmailEvidence))
+
+	w.now += 4 * day
+	w.want(Done, w.claim())
+	w.want(Done, w.rebind("thief's", true))
 }

@@ -156,12 +156,11 @@ func TestForgottenAcceptIsSpent(t *testing.T) {
 	for i := range byte(MaxRequests) {
 		w.want(Accepted, w.with(requestID(i+50), w.checkDevice("phone", challenge)))
 	}
-	w.want(Spent, w.with(requestID(1), w.verify(w.current("phone"))))
+	w.want(Spent, w.with(requestID(1), w.verifyWithMAC(w.current("phone"))))
 }
 
 func TestAWrongCodeIsRememberedAfterManyRightProofs(t *testing.T) {
 	w := holder(t, "phone")
-	w.policy.Level = 2
 	for i := range byte(MaxRequests) {
 		w.want(Accepted, w.with(requestID(i+50), w.checkDevice("phone", challenge)))
 	}

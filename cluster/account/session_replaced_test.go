@@ -12,12 +12,6 @@ type browserWithToken struct {
 	grant *TokenGrant
 }
 
-func newReplacingWorld(t *testing.T) *world {
-	w := newSessionWorld(t)
-	w.policy.Level = LevelTokensPassOn
-	return w
-}
-
 func (w *world) signInForToken(device string) browserWithToken {
 	w.t.Helper()
 	key := w.openSession(device, hourOfSSO)
@@ -43,7 +37,7 @@ func (w *world) hasToken(b browserWithToken) bool {
 }
 
 func TestReplacedSessionKeepsItsTokensAndGetsNoMore(t *testing.T) {
-	w := newReplacingWorld(t)
+	w := newSessionWorld(t)
 	first := w.signInForToken("phone")
 	unredeemed := w.grantToken(first.heldKey).IssueToken.Grant
 	w.signInAgain(first, "tablet")
@@ -88,7 +82,7 @@ func TestPassedOnTokensEnd(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newReplacingWorld(t)
+			w := newSessionWorld(t)
 			first := w.signInForToken("phone")
 			w.now += 30 * minuteInMilliseconds
 			last := w.signInAgain(w.signInAgain(first, "tablet"), "tablet")
@@ -105,7 +99,7 @@ func TestPassedOnTokensEnd(t *testing.T) {
 }
 
 func TestTokensPassThroughALimitedNumberOfSignIns(t *testing.T) {
-	w := newReplacingWorld(t)
+	w := newSessionWorld(t)
 	first := w.signInForToken("phone")
 	second := w.signInAgain(first, "phone")
 	last := second
@@ -119,16 +113,5 @@ func TestTokensPassThroughALimitedNumberOfSignIns(t *testing.T) {
 	w.signInAgain(last, "phone")
 	if w.hasToken(first) || !w.hasToken(second) {
 		t.Error("a sign-in beyond the limit must end just the oldest token")
-	}
-}
-
-func TestTokensEndWithTheirSessionBelowLevel9(t *testing.T) {
-	w := newReplacingWorld(t)
-	w.policy.Level = LevelTokensPassOn - 1
-	first := w.signInForToken("phone")
-	w.signInAgain(first, "phone")
-
-	if w.hasToken(first) || w.state.Sessions.Replaced != nil {
-		t.Errorf("the replaced session is kept: %+v", w.state.Sessions.Replaced)
 	}
 }

@@ -17,7 +17,6 @@ func newSessionWorld(t fataler) *world {
 	w.want(Done, w.create())
 	w.want(Done, w.device("phone"))
 	w.want(Done, w.device("tablet"))
-	w.policy.Level = LevelSessions
 	return w
 }
 
@@ -147,7 +146,6 @@ func TestStepUpNeedsTheKeyOfItsSignIn(t *testing.T) {
 
 func TestNewPasswordMarksOnlyTheSessionThatHasSetIt(t *testing.T) {
 	w := newSessionWorld(t)
-	w.policy.Level = LevelNewPasswordMarks
 	own, other := w.openSession("phone", hourOfSSO), w.openSession("phone", hourOfSSO)
 	isMarked := func(k heldKey) bool { return w.state.Sessions.FindByKey(k.keyID).PasswordMark == "new" }
 	change := ChangePassword{SignIn: own.signIn, PasswordMark: "new"}
@@ -257,7 +255,7 @@ func TestSessionsFollowTheirModel(t *testing.T) {
 func TestRestoreEndsSessions(t *testing.T) {
 	w := newSessionWorld(t)
 	k := w.openSession("phone", hourOfSSO)
-	w.state = w.state.Enter(Epoch{Number: 2, Gap: w.now})
+	w.state = w.state.Enter(newEpoch(2, w.now))
 	w.want(Ended, w.grantToken(k))
 }
 

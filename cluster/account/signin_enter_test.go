@@ -28,7 +28,7 @@ func TestOneCodeSpendsTheSignInForAll(t *testing.T) {
 			w.want(Ended, w.enter("s1", code))
 		}
 		if first == "settings" {
-			w.want(Spent, w.verify(w.current("tablet")))
+			w.want(Spent, w.verifyWithMAC(w.current("tablet")))
 		}
 	}
 }
@@ -36,7 +36,6 @@ func TestOneCodeSpendsTheSignInForAll(t *testing.T) {
 func TestOnlyTheFinishingCodeIsFreeWhileItsSignInEnds(t *testing.T) {
 	for _, pushed := range []bool{false, true} {
 		w := holder(t, "phone", "tablet")
-		w.policy.Level = 5
 		w.want(Done, w.begin("s1"))
 		w.want(Done, w.decide("s1", "phone", true))
 		compared := func(matches []Match, codes ...LiveCode) *Command {
@@ -214,13 +213,13 @@ func TestCombined(t *testing.T) {
 		t.Errorf("the next entry is %s", w.entries[len(w.entries)-1])
 	}
 	w.want(Wrong, repeat(one))
-	if w.state.Failures != 3 {
-		t.Errorf("other texts are charged %d times", w.state.Failures)
+	if w.state.Failures != 2 {
+		t.Errorf("two texts are charged %d times", w.state.Failures)
 	}
-	w.now += RepeatFor
+	w.now += day
 	w.want(Wrong, repeat(one))
-	if w.state.Failures != 4 {
-		t.Errorf("the same text later is charged %d times", w.state.Failures)
+	if w.state.Failures != 2 {
+		t.Errorf("a day later, two texts are charged %d times", w.state.Failures)
 	}
 }
 

@@ -21,7 +21,6 @@ func (w *world) beginFor(id string, purpose Purpose) *SignIn {
 
 func TestMethodsAreWhatCanFinishTheSignIn(t *testing.T) {
 	w := newPasskeyWorld(t)
-	w.policy.Level = 5
 	signIns := 0
 	expect := func(purpose Purpose, want string) {
 		t.Helper()
@@ -51,7 +50,7 @@ func TestSignInThatTakesNoCodeSendsNoneAndAsksNoDevice(t *testing.T) {
 	w := newPasskeyWorld(t)
 	w.want(Done, w.device("tablet"))
 	w.phone("mobile", "+14155550101")
-	w.policy.Level, w.policy.PasskeyRequired = 5, true
+	w.policy.PasskeyRequired = true
 	w.beginFor("s1", ForLegacy)
 	if told := w.last().Devices; len(told) > 0 {
 		t.Errorf("the devices %v are asked", told)
@@ -61,7 +60,6 @@ func TestSignInThatTakesNoCodeSendsNoneAndAsksNoDevice(t *testing.T) {
 
 func TestNamesWithoutAnAccountListEveryUsualSetOfMethods(t *testing.T) {
 	w := newPasskeyWorld(t)
-	w.policy.Level = 5
 	var lists []string
 	for range 500 {
 		w.state = nil
@@ -77,7 +75,6 @@ func TestNamesWithoutAnAccountListEveryUsualSetOfMethods(t *testing.T) {
 
 func TestAbandonedSignInsMakeRoomAndRingNoMore(t *testing.T) {
 	w := holder(t, "phone")
-	w.policy.Level = 5
 	w.beginFor("vpn", ForLegacy)
 	for i := range 50 {
 		w.beginFor(fmt.Sprint("tab", i), ForBrowser)

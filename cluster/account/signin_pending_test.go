@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// newManagedWorld has an account of a managed tenant at feature level 5, with a device named phone.
+// newManagedWorld has an account of a managed tenant, with a device named phone.
 func newManagedWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.policy.Level, w.policy.Managed, w.policy.Recovery = 5, true, RecoveryPolicy{Allow: true}
+	w.policy.Managed, w.policy.Recovery = true, RecoveryPolicy{Allow: true}
 	w.want(Done, w.create())
 	w.want(Done, w.device("phone"))
 	return w
@@ -34,8 +34,13 @@ func (w *world) showSeed(id, invitation string) {
 func TestRecoveryOpensNoAccountThatWaitsForOfficers(t *testing.T) {
 	w := newManagedWorld(t)
 	w.resetByOfficers("token")
+	w.want(RefusedByPolicy, w.recover("r1"))
+
+	// One that has started before the last factor was lost isn't granted.
+	w = newManagedWorld(t)
 	w.want(Done, w.recover("r1"))
 	w.want(Done, w.says(PasswordEvidence))
+	w.want(Done, w.lose("phone", true))
 	w.now += 15 * day
 	w.want(RefusedByPolicy, w.claim())
 }
@@ -53,12 +58,14 @@ func TestResetEndsARecoveryAndItsGrant(t *testing.T) {
 	w.want(Wrong, redeem)
 }
 
-// Only level 5 lets such a recovery start.
 func TestCompletedRecoveryEndsTheInvitationOfAReset(t *testing.T) {
 	w := newManagedWorld(t)
 	w.want(Done, w.device("tablet"))
 	w.policy.Recovery.WaitDays, w.policy.Recovery.FloorDays = 3, 3
 	w.resetByOfficers("token", "tablet")
+	w.want(RefusedByPolicy, w.recover("r0"))
+	w.want(Accepted, w.verify(w.current("phone"))) // the owner is back
+
 	w.want(Done, w.recover("r1"))
 	w.want(Done, w.says(PasswordEvidence))
 	w.now += 4 * day
@@ -70,16 +77,14 @@ func TestCompletedRecoveryEndsTheInvitationOfAReset(t *testing.T) {
 }
 
 func TestResetWarnsThePhonesAndDevicesThatItRemoves(t *testing.T) {
-	for level, want := range map[uint32]int{4: 0, 5: 1} {
-		w := newManagedWorld(t)
-		w.policy.Level = level
-		w.phone("mobile", "+14155550101")
-		before := len(w.notices)
-		w.resetByOfficers("token")
-		texts, devices := w.told(before, NoticeTell), w.told(before, NoticeReset)[0].Devices
-		if len(texts) != want || len(devices) != want || want > 0 && !w.state.LinkWorks(w.policy, texts[0].Link, w.now) {
-			t.Errorf("at level %d, the reset sends the texts %+v, and tells the devices %v", level, texts, devices)
-		}
+	w := newManagedWorld(t)
+	w.phone("mobile", "+14155550101")
+	before := len(w.notices)
+	w.resetByOfficers("token")
+
+	texts, devices := w.told(before, NoticeTell), w.told(before, NoticeReset)[0].Devices
+	if len(texts) != 1 || len(devices) != 1 || !w.state.LinkWorks(w.policy, texts[0].Link, w.now) {
+		t.Errorf("the reset sends the texts %+v, and tells the devices %v", texts, devices)
 	}
 }
 
@@ -92,7 +97,7 @@ func TestUnusedSeedWorksUntilItsEnd(t *testing.T) {
 		"within its invitation": {"token", func(w *world) { w.now += InvitationLife - second }, Accepted},
 		"after its invitation":  {"token", func(w *world) { w.now += InvitationLife }, Wrong},
 		"after a restore": {"token", func(w *world) {
-			w.state = w.state.Enter(Epoch{Number: 2, Gap: w.now})
+			w.state = w.state.Enter(newEpoch(2, w.now))
 			w.now += hour
 		}, Wrong},
 		"without an invitation, after 29 days": {"", func(w *world) { w.now += 29 * day }, Accepted},
@@ -115,24 +120,9 @@ func TestUnusedSeedWorksUntilItsEnd(t *testing.T) {
 	}
 }
 
-func TestUnusedSeedFromBeforeLevel5(t *testing.T) {
-	for invitation, want := range map[string]Outcome{"": Accepted, "token": Wrong} {
-		w := newManagedWorld(t)
-		w.policy.Level = 4
-		if invitation != "" {
-			w.resetByOfficers(invitation)
-		}
-		w.showSeed("app", invitation)
-		w.now += 365 * day
-		w.policy.Level = 5
-		w.want(want, w.verify(w.current("app")))
-	}
-}
-
 // The wrong code is remembered, and the end of the last seed forgets all wrong codes, in one command.
 func TestWrongCodeThatFindsTheLastSeedExpired(t *testing.T) {
 	w := ann(t)
-	w.policy.Level, w.policy.AllowReveal = 5, true
 	w.showSeed("app", "")
 	w.now += UnusedSeedLife
 	c := w.verify()

@@ -7,28 +7,27 @@ func (w *world) suspend(credential string, lift bool) {
 	w.want(Done, w.commandOf(func(c *Command) { c.Suspend = &Suspend{Credential: credential, Lift: lift} }))
 }
 
+// endsOfAStepUp are events that close the device "phone", which has given a step-up.
+var endsOfAStepUp = map[string]func(w *world){
+	"account suspended and resumed":    func(w *world) { w.suspend("", false); w.suspend("", true) },
+	"credential suspended and resumed": func(w *world) { w.suspend("phone", false); w.suspend("phone", true) },
+	"credential suspended and removed": func(w *world) { w.suspend("phone", false); w.want(Done, w.remove("phone")) },
+	"credential reported lost":         func(w *world) { w.want(Done, w.lose("phone", false)) },
+}
+
 func TestStepUpStaysEnded(t *testing.T) {
-	for name, event := range map[string]func(w *world){
-		"account suspended and resumed":    func(w *world) { w.suspend("", false); w.suspend("", true) },
-		"credential suspended and resumed": func(w *world) { w.suspend("phone", false); w.suspend("phone", true) },
-		"credential suspended and removed": func(w *world) { w.suspend("phone", false); w.want(Done, w.remove("phone")) },
-		"credential reported lost":         func(w *world) { w.want(Done, w.lose("phone", false)) },
-	} {
-		for level, want := range map[uint32]Outcome{4: Done, 5: StepUp} { // older commands are decided as they were
-			t.Run(name, func(t *testing.T) {
-				w := holder(t, "phone", "tablet")
-				w.policy.Level = level
-				w.signsIn("s1", ForChange)
-				event(w)
-				w.want(want, w.another("thief", "s1"))
-			})
-		}
+	for name, event := range endsOfAStepUp {
+		t.Run(name, func(t *testing.T) {
+			w := holder(t, "phone", "tablet")
+			w.signsIn("s1", ForChange)
+			event(w)
+			w.want(StepUp, w.another("thief", "s1"))
+		})
 	}
 }
 
 func TestStepUpOutlastsTheSuspensionOfAnotherCredential(t *testing.T) {
 	w := holder(t, "phone", "tablet")
-	w.policy.Level = 5
 	w.signsIn("s1", ForChange)
 	w.suspend("tablet", false)
 	w.want(Done, w.remove("tablet"))
@@ -38,7 +37,7 @@ func TestStepUpOutlastsTheSuspensionOfAnotherCredential(t *testing.T) {
 func TestProofGenerationChangesWithARestoreAndANewAccount(t *testing.T) {
 	w := holder(t, "phone")
 	first := w.state.ProofGeneration("phone")
-	restored := w.state.Enter(Epoch{Number: 2, Gap: w.now}).ProofGeneration("phone")
+	restored := w.state.Enter(newEpoch(2, w.now)).ProofGeneration("phone")
 	w.state = nil
 	w.want(Done, w.create())
 	w.want(Done, w.device("phone"))

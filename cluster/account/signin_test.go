@@ -72,8 +72,6 @@ func TestDeviceOfASignIn(t *testing.T) {
 	c = w.enter("s2")
 	c.Enter.Register = true
 	w.want(Wrong, c)
-	w.policy.Level = 1
-	w.want(TooMany, c)
 }
 
 func TestCodesExpireWithTheirSignIn(t *testing.T) {
@@ -107,7 +105,10 @@ func TestSoManySignIns(t *testing.T) {
 		w.want(Done, w.begin(fmt.Sprintf("s%d", i)))
 		w.now += second
 	}
-	w.want(TooMany, w.begin("more"))
+	w.want(Done, w.begin("one too many"))
+	if len(w.state.SignIns) != MaxSignIns || w.state.SignIn("s0") != nil {
+		t.Error("not the oldest open one made room")
+	}
 	w.want(Done, w.cancel("s5"))
 	w.now += second
 	w.want(Done, w.decide("s3", "phone", false))
@@ -118,7 +119,7 @@ func TestSoManySignIns(t *testing.T) {
 	w.want(Conflict, w.begin("more"))
 	w.now += 10 * minute
 	w.want(Done, w.begin("s0 again"))
-	if w.state.SignIn("s3") != nil || w.state.SignIn("s0") == nil {
+	if w.state.SignIn("s3") != nil || w.state.SignIn("s1") == nil {
 		t.Error("not the one that ended first made room")
 	}
 	w.now += 2 * hour
@@ -128,30 +129,27 @@ func TestSoManySignIns(t *testing.T) {
 	}
 }
 
+// fillSignIns begins the sign-in "other", and legacy ones from "s0" on, until the account has no room.
+func (w *world) fillSignIns() {
+	w.want(Done, w.begin("other"))
+	for i := range MaxSignIns - 1 {
+		w.want(Done, w.beginLegacy(fmt.Sprint("s", i)))
+	}
+}
+
+func (w *world) beginLegacy(id string) *Command {
+	c := w.begin(id)
+	c.Begin.Purpose = ForLegacy
+	return c
+}
+
 func TestAbandonedPromptsKeepNobodyOut(t *testing.T) {
-	for name, c := range map[string]struct {
-		w    *world
-		old  bool
-		want Outcome
-	}{
-		"no device": {w: holder(t), want: Done}, "no account": {w: newWorld(t), want: Done},
-		"a device": {w: holder(t, "phone"), want: TooMany}, "level 3": {w: holder(t), old: true, want: TooMany},
+	for name, w := range map[string]*world{
+		"no device": holder(t), "no account": newWorld(t), "a device": holder(t, "phone"),
 	} {
-		w := c.w
-		if w.policy.Level = 4; c.old {
-			w.policy.Level = 3
-		}
-		legacy := func(id string) *Command {
-			c := w.begin(id)
-			c.Begin.Purpose = ForLegacy
-			return c
-		}
-		w.want(Done, w.begin("other"))
-		for i := range MaxSignIns - 1 {
-			w.want(Done, legacy(fmt.Sprint("s", i)))
-		}
-		w.want(c.want, legacy("more"))
-		if w.state.SignIn("other") == nil || w.state.SignIn("s1") == nil || (w.state.SignIn("s0") == nil) != (c.want == Done) {
+		w.fillSignIns()
+		w.want(Done, w.beginLegacy("more"))
+		if w.state.SignIn("other") == nil || w.state.SignIn("s1") == nil || w.state.SignIn("s0") != nil {
 			t.Errorf("%s: the sign-ins are %v", name, w.state.SignIns)
 		}
 	}
@@ -337,14 +335,12 @@ func TestResetsTakeNoPlaceOfSignIns(t *testing.T) {
 	for i := range MaxResets {
 		w.want(Done, reset(fmt.Sprint("r", i)))
 	}
-	w.want(TooMany, reset("more"))
 	w.want(RefusedByPolicy, w.send("r0", "p1"))
 	for i := range MaxSignIns - 1 {
 		w.want(Done, w.begin(fmt.Sprint("s", i)))
 	}
-	w.want(Done, w.cancel("r0"))
 	w.want(Done, reset("more"))
-	if w.state.SignIn("proof") == nil || w.state.SignIn("r0") != nil {
+	if w.state.SignIn("proof") == nil || w.state.SignIn("s0") == nil || w.state.SignIn("r0") != nil {
 		t.Error("a reset took the place of a sign-in")
 	}
 	w.policy.Reset.ByCode = true

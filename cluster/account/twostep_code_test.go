@@ -72,8 +72,7 @@ func TestTwoStepGuesses(t *testing.T) {
 	}
 }
 
-// Two mail programs that retry invalid app passwords don't lock the owner out. They cause delays only while a sent code is
-// valid.
+// Two mail programs that retry invalid app passwords don't lock the owner out, even while a sent code is valid.
 func TestTwoStepBesideMailPrograms(t *testing.T) {
 	w := stepper(t)
 	w.policy.AllowAppPasswords = true
@@ -81,8 +80,8 @@ func TestTwoStepBesideMailPrograms(t *testing.T) {
 	w.now += hour
 	w.want(Done, w.sendStep(""))
 	w.want(Wrong, w.verifyAppPassword("buried"))
-	if retryAt, is := w.state.LockedAt(w.now); !is || retryAt > w.now+2*minute {
-		t.Errorf("while the code is live: locked until %d: %v", retryAt, is)
+	if retryAt, is := w.state.LockedAt(w.now); is {
+		t.Errorf("while the code is live: locked until %d", retryAt)
 	}
 	w.now += hour
 	for range 20 {

@@ -126,6 +126,7 @@ func TestOnlyTheseProve(t *testing.T) {
 	w.want(Done, w.device("phone"))
 	w.want(TwoStepOn, w.verify(w.current("phone")))
 	w.policy.AllowAppPasswords = true
+	w.proves()
 	w.want(Done, w.createAppPassword("mail", "right"))
 	if r := w.want(Accepted, w.verifyAppPassword("right")); r.Assurance != InvalidAssurance {
 		t.Errorf("an app password is worth %v", r.Assurance)
@@ -176,6 +177,7 @@ func TestTwoStepOnlyWhereTwoFactorIsNot(t *testing.T) {
 		"listed ones, and nothing is known": {listed: true, want: TwoFactorFirst},
 	} {
 		w := newWorld(t)
+		w.policy.OpenEnrolment = true // no step-up: the old device shows no codes
 		w.policy.Platforms, w.policy.ListedOnly, w.policy.Excluded = platforms, c.listed, []string{"kiosk"}
 		create := w.create()
 		create.Create.Class = c.class

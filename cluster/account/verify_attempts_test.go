@@ -93,20 +93,22 @@ func TestFreeGuesses(t *testing.T) {
 	}
 }
 
-// Anybody with a front-end's key can remove the last device of an account that has a phone. Older commands are decided as
-// they were.
+// Anybody with a front-end's key can remove the last device of an account that has a phone.
 func TestRemovingTheLastDeviceGivesNoNewGuesses(t *testing.T) {
-	for level, want := range map[uint32]Outcome{1: Wrong, 2: Locked} {
-		w := holder(t, "phone")
-		w.policy.Level = level
-		w.phone("p1", "+14155550101")
-		w.want(Done, w.begin("s1"))
-		w.want(Done, w.send("s1", "p1"))
-		for w.apply(w.enter("s1")).Outcome == Wrong {
-		}
-		w.want(Done, strict(w.remove("phone")))
-		w.want(want, w.enter("s1"))
+	holder(t, "phone").guessAgainWithoutTheDevice(Locked)
+}
+
+// guessAgainWithoutTheDevice guesses at a text's code until the account is locked, removes the device "phone", and
+// guesses once more.
+func (w *world) guessAgainWithoutTheDevice(want Outcome) {
+	w.phone("p1", "+14155550101")
+	w.want(Done, w.begin("s1"))
+	w.want(Done, w.send("s1", "p1"))
+	for w.apply(w.enter("s1")).Outcome == Wrong {
 	}
+
+	w.want(Done, w.remove("phone"))
+	w.want(want, w.enter("s1"))
 }
 
 func TestSuccessStartsAnew(t *testing.T) {
@@ -164,14 +166,24 @@ func TestLockedTellsNothing(t *testing.T) {
 	w.want(Accepted, w.verify(w.current("phone"))) // it wasn't spent
 }
 
-// TestReplayIsCharged: a spent code costs what a wrong one costs.
+// TestReplayIsCharged: a spent code costs what a wrong one costs, and like a wrong one only once.
 func TestReplayIsCharged(t *testing.T) {
-	w := ann(t, "phone")
-	w.want(Accepted, w.verify(w.current("phone")))
-	for range 33 {
-		w.want(Spent, w.verify(w.current("phone")))
+	spent, wrong := ann(t, "phone"), ann(t, "phone")
+	spent.want(Accepted, spent.verify(spent.current("phone")))
+	wrong.want(Wrong, wrong.verifyWithMAC())
+
+	spent.want(Stale, spent.verify(spent.current("phone"))) // the node must bring the code's MAC
+	for range 40 {
+		spent.want(Spent, spent.verifyWithMAC(spent.current("phone")))
 	}
-	w.want(Locked, w.verify(w.current("phone")))
+	if spent.attempts() != wrong.attempts() {
+		t.Errorf("a spent code costs %+v, and a wrong one %+v", spent.attempts(), wrong.attempts())
+	}
+
+	for range 32 {
+		spent.want(Wrong, spent.verifyWithMAC())
+	}
+	spent.want(Locked, spent.verifyWithMAC())
 }
 
 // TestOneDevice: an attempt at one device is charged with that device's codes only, in the account's one total.
@@ -207,7 +219,7 @@ func TestCredentialsDoNotUnlock(t *testing.T) {
 		w.want(Done, w.remove("phone"))
 		w.want(Locked, w.verify(Match{"desk", w.step()}))
 		// Binding anew is the way out.
-		w.want(Done, w.remove("desk"))
+		w.waitAndApply(w.remove("desk"))
 		w.want(Done, w.enrol("new", totp6))
 		w.want(Accepted, w.verify(w.current("new")))
 	}

@@ -56,13 +56,14 @@ func TestLockedNoiseIsCoalesced(t *testing.T) {
 // TestDeletedAccountTellsOfItsRefusals: nothing that was counted is lost with the account.
 func TestDeletedAccountTellsOfItsRefusals(t *testing.T) {
 	w := ann(t, "phone")
+	w.now = w.want(NotYet, w.delete("")).RetryAt
 	for range 33 {
 		w.guess()
 	}
 	for range 5 {
 		w.want(Locked, w.unasked())
 	}
-	w.want(Done, w.commandOf(func(c *Command) { c.Delete = &Delete{} }))
+	w.want(Done, w.delete(""))
 	if e := w.entries[len(w.entries)-1]; !strings.Contains(e, `"coalesced":4,`) {
 		t.Errorf("entry %s", e)
 	}

@@ -13,12 +13,12 @@ func TestAcceptedOnce(t *testing.T) {
 	if r.Credential != "phone" {
 		t.Errorf("accepted for %q", r.Credential)
 	}
-	if r := w.want(Spent, w.verify(w.current("phone"))); r.Credential != "" {
+	if r := w.want(Spent, w.verifyWithMAC(w.current("phone"))); r.Credential != "" {
 		t.Errorf("a refusal names %q", r.Credential)
 	}
 	w.now += 30 * second
-	w.want(Spent, w.verify(Match{"phone", w.step() - 1}))
-	w.want(Accepted, w.verify(w.current("phone")))
+	w.want(Spent, w.verifyWithMAC(Match{"phone", w.step() - 1}))
+	w.want(Accepted, w.verifyWithMAC(w.current("phone")))
 }
 
 func TestWindow(t *testing.T) {
@@ -49,8 +49,8 @@ func TestLyingEvaluator(t *testing.T) {
 func TestOlderCodeAfterNewer(t *testing.T) {
 	w := ann(t, "phone")
 	w.want(Accepted, w.verify(Match{"phone", w.step() + 1}))
-	w.want(Spent, w.verify(Match{"phone", w.step()}))
-	w.want(Spent, w.verify(Match{"phone", w.step() + 1}))
+	w.want(Spent, w.verifyWithMAC(Match{"phone", w.step()}))
+	w.want(Spent, w.verifyWithMAC(Match{"phone", w.step() + 1}))
 	if got, want := w.state.Find("phone").Watermark, w.step()+1; got != want {
 		t.Errorf("watermark %d, want %d", got, want)
 	}
@@ -62,27 +62,27 @@ func TestEnrolmentCodeAgain(t *testing.T) {
 	confirm := w.verify(w.current("phone"))
 	confirm.Verify.Device = "phone"
 	w.want(Accepted, confirm)
-	w.want(Spent, w.verify(w.current("phone")))
+	w.want(Spent, w.verifyWithMAC(w.current("phone")))
 }
 
-// A code works once, also if several credentials have its seed. Older commands are decided as they were.
+// waysToTypeACode make an attempt outside a sign-in, and one after a password.
+var waysToTypeACode = []func(*world, ...Match) *Command{
+	(*world).verify,
+	func(w *world, matches ...Match) *Command {
+		c := w.enter("")
+		c.Enter.Matches = matches
+		return c
+	},
+}
+
+// A code works once, also if several credentials have its seed.
 func TestACodeWorksOnceForAllCopiesOfItsSeed(t *testing.T) {
-	for level, again := range map[uint32]Outcome{1: Accepted, 2: Spent} {
-		for _, signsIn := range []bool{false, true} {
-			w := ann(t, "phone", "copy")
-			w.policy.Level = level
-			enter := func(codes ...Match) *Command {
-				if !signsIn {
-					return w.verify(codes...)
-				}
-				c := w.enter("")
-				c.Enter.Combined, c.Enter.Matches = true, codes
-				return c
-			}
-			w.want(Accepted, enter(w.current("phone"))) // then a module stops
-			w.want(again, enter(w.current("phone"), w.current("copy")))
-		}
+	for _, typeCode := range waysToTypeACode {
+		w := ann(t, "phone", "copy")
+		w.want(Accepted, typeCode(w, w.current("phone"))) // then a module stops
+		w.want(Spent, typeCode(w, w.current("phone"), w.current("copy")))
 	}
+
 	bob := ann(t, "phone") // another account
 	bob.want(Accepted, bob.verify(bob.current("phone")))
 }
@@ -110,10 +110,14 @@ func TestDriftBetweenSteps(t *testing.T) {
 		w := ann(t, "phone")
 		for range 20 {
 			code := Match{"phone", otp.StepAt(int64(w.now+off), 30)}
-			w.want(Accepted, w.verify(code))
+			w.want(Accepted, w.verifyWithMAC(code))
 			for range 3 {
 				w.now += 9 * second
-				w.want(Spent, w.verify(code))
+				again := w.verifyWithMAC() // with another MAC, so that it is compared each time
+				again.Verify.Matches = []Match{code}
+				if got := w.apply(again).Outcome; got != Spent && got != Wrong { // it may have left the window
+					t.Fatalf("with a clock that is %d ms off, a used code is %v", off, got)
+				}
 			}
 			w.now += 7 * second
 		}
@@ -140,26 +144,42 @@ func TestOldCodeMovesNothing(t *testing.T) {
 	}
 }
 
+// typeCodesAhead types so many right codes, five minutes apart, of a clock that is some steps ahead.
+func (w *world) typeCodesAhead(steps otp.Step, codes int) {
+	w.t.Helper()
+	for range codes {
+		w.now += 5 * minute
+		w.want(Accepted, w.verify(Match{"phone", w.step() + steps}))
+	}
+}
+
 func TestDriftIsRememberedAndCapped(t *testing.T) {
 	w := ann(t, "phone")
-	// A clock that runs ahead by one step each time.
-	for drift := range otp.Step(MaxDrift + 1) {
-		w.now += 5 * minute
-		w.want(Accepted, w.verify(Match{"phone", w.step() + drift + 1}))
-		if got, want := w.state.Find("phone").Drift, min(int32(drift+1), MaxDrift); got != want {
-			t.Fatalf("drift %d, want %d", got, want)
+	for drift := range int32(MaxDrift + 1) { // a clock that gains a step after every three codes
+		w.typeCodesAhead(otp.Step(drift+1), 2)
+		if got := w.state.Find("phone").Drift; got != drift {
+			t.Fatalf("after two codes, the drift is %d, want %d", got, drift)
+		}
+
+		w.typeCodesAhead(otp.Step(drift+1), 1)
+		if got, want := w.state.Find("phone").Drift, min(drift+1, MaxDrift); got != want {
+			t.Fatalf("after three codes, the drift is %d, want %d", got, want)
 		}
 	}
+
 	w.now += 10 * minute
 	w.want(Wrong, w.verify(Match{"phone", w.step() + MaxDrift + 2}))
-	w.want(Wrong, w.verify(w.current("phone"))) // the window has moved with the clock
+	w.want(Wrong, w.verify(Match{"phone", w.step() + 1})) // the window has moved with the clock
 	w.want(Accepted, w.verify(Match{"phone", w.step() + MaxDrift + 1}))
 }
 
 func TestMovedWindowIsStale(t *testing.T) {
 	w := ann(t, "phone")
+	w.typeCodesAhead(-1, 2)
+	w.now += 5 * minute
+
 	late := w.verify(Match{"phone", w.step() + 1})
-	w.want(Accepted, w.verify(Match{"phone", w.step() - 1})) // drift -1
+	w.want(Accepted, w.verify(Match{"phone", w.step() - 1})) // the third in a row: drift -1
 	w.want(Stale, late)
 	w.want(Wrong, w.verify(Match{"phone", w.step() + 1})) // evaluated anew, it is outside
 }
@@ -227,10 +247,9 @@ func TestStale(t *testing.T) {
 // TestReborn: an account that was deleted and made again is not taken for its predecessor.
 func TestReborn(t *testing.T) {
 	w := ann(t, "phone")
+	w.now = w.want(NotYet, w.delete("")).RetryAt
 	old := w.verify(w.current("phone"))
-	del := w.command()
-	del.Delete = &Delete{}
-	w.want(Done, del)
+	w.want(Done, w.delete(""))
 	w.want(Done, w.create())
 	w.want(Done, w.enrol("phone", totp6))
 	w.want(Stale, old)
@@ -284,9 +303,9 @@ func TestCandidates(t *testing.T) {
 func TestEntries(t *testing.T) {
 	w := ann(t, "phone", "pad")
 	w.want(Accepted, w.verify(w.current("pad")))
-	w.want(Spent, w.verify(w.current("pad")))
-	w.want(Wrong, w.verify())
-	c := w.verify()
+	w.want(Spent, w.verifyWithMAC(w.current("pad")))
+	w.want(Wrong, w.verifyWithMAC())
+	c := w.verifyWithMAC()
 	c.Request = requestID(9)
 	w.want(Wrong, c)
 	w.want(Done, w.remove("phone"))

@@ -23,7 +23,7 @@ func init() {
 // newDismissalWorld returns an account whose device "phone" is older than any warning.
 func newDismissalWorld(t *testing.T) *world {
 	w := holder(t, "phone")
-	w.policy.Level, w.policy.OpenEnrolment, w.policy.AllowReveal = LevelDismissals, true, true
+	w.policy.OpenEnrolment, w.policy.AllowReveal = true, true
 	w.policy.PasskeyPolicy = PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
 	w.now += minute
 	return w
@@ -286,7 +286,7 @@ func TestDismissalMakesAPasswordChangeRoutineUnlessAnotherRiskRemains(t *testing
 		{"disabling, warning", "change", false},
 	} {
 		t.Run(c.before+", dismissal, "+c.after, func(t *testing.T) {
-			w := newStockedWorld(t, LevelDismissals)
+			w := newStockedWorld(t)
 			w.play(c.before)
 			w.want(Done, w.dismiss(w.stepUpWithPhone()))
 			w.play(c.after)
@@ -296,19 +296,6 @@ func TestDismissalMakesAPasswordChangeRoutineUnlessAnotherRiskRemains(t *testing
 				t.Errorf("%q is left", w.listAccess())
 			}
 		})
-	}
-}
-
-func TestDismissalStoresNothingThatOlderNodesCannotRead(t *testing.T) {
-	w := newDismissalWorld(t)
-	w.policy.Level = LevelDismissals - 1
-	w.showSeed("app", "")
-	w.want(Accepted, w.verify(w.current("app")))
-	w.causeWarning()
-
-	w.want(RefusedByPolicy, w.dismiss(w.stepUpWithPhone()))
-	if w.state.Warnings.Count != 0 || w.state.Find("app").Confirmed != 0 {
-		t.Errorf("the state is %+v", w.state)
 	}
 }
 

@@ -6,12 +6,6 @@ import (
 	"testing"
 )
 
-func newWarningsWorld(t *testing.T) *world {
-	w := holder(t, "phone")
-	w.policy.Level = LevelWarnings
-	return w
-}
-
 // typeCode returns an attempt after a verified password. Equal numbers stand for equal codes.
 func (w *world) typeCode(number int, matches ...Match) *Command {
 	c := w.verify(matches...)
@@ -53,13 +47,12 @@ func TestWrongCodesWarnOnlyIfTheyLookLikeGuesses(t *testing.T) {
 			w.typeRightCode(i)
 			w.want(Spent, w.typeCode(100+i, w.current("phone")))
 		}, false},
-		"no verified password":  {func(w *world, i int) { c := w.typeCode(i); c.Claims = Claims{}; w.want(Wrong, c) }, false},
-		"a suspended account":   {func(w *world, _ int) { w.state.Suspended = start; w.guessCodes(1) }, false},
-		"no account":            {func(w *world, i int) { w.state = nil; w.guessCodes(WrongCodesToWarn) }, false},
-		"a lower feature level": {func(w *world, _ int) { w.policy.Level = LevelWarnings - 1; w.guessCodes(1) }, false},
+		"no verified password": {func(w *world, i int) { c := w.typeCode(i); c.Claims = Claims{}; w.want(Wrong, c) }, false},
+		"a suspended account":  {func(w *world, _ int) { w.state.Suspended = start; w.guessCodes(1) }, false},
+		"no account":           {func(w *world, i int) { w.state = nil; w.guessCodes(WrongCodesToWarn) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWarningsWorld(t)
+			w := holder(t, "phone")
 			for i := range 20 {
 				c.round(w, i)
 			}
@@ -71,7 +64,7 @@ func TestWrongCodesWarnOnlyIfTheyLookLikeGuesses(t *testing.T) {
 }
 
 func TestWrongCodesSendOneNoticeAnHour(t *testing.T) {
-	w := newWarningsWorld(t)
+	w := holder(t, "phone")
 	for i, step := range []struct {
 		wait             Time
 		guesses, notices int
@@ -84,7 +77,7 @@ func TestWrongCodesSendOneNoticeAnHour(t *testing.T) {
 }
 
 func TestWarningCountsUntilALaterPasswordChange(t *testing.T) {
-	w := newWarningsWorld(t)
+	w := holder(t, "phone")
 	w.guessCodes(WrongCodesToWarn)
 	w.now += HistoryPeriod
 	w.typeRightCode(1)
@@ -102,7 +95,7 @@ func TestWarningCountsUntilALaterPasswordChange(t *testing.T) {
 
 func TestDenialWarnsUnlessItWasAMistake(t *testing.T) {
 	for reason, want := range map[DenyReason]int{NoReason: 1, NotMe: 1, ByMistake: 0} {
-		w := newWarningsWorld(t)
+		w := holder(t, "phone")
 		begin := w.begin("s1")
 		begin.Begin.Place.Label, begin.Begin.Device.Name = "Bergen, Norway", "Firefox"
 		w.want(Done, begin)
@@ -120,7 +113,7 @@ func TestDenialWarnsUnlessItWasAMistake(t *testing.T) {
 }
 
 func TestWarningsSurviveAClockCorrection(t *testing.T) {
-	w := newWarningsWorld(t)
+	w := holder(t, "phone")
 	w.now += 1000 * hour
 	w.guessCodes(WrongCodesToWarn)
 

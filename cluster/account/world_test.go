@@ -3,6 +3,7 @@ package account
 import (
 	"bytes"
 	"crypto/ecdsa"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"strings"
@@ -48,19 +49,19 @@ type world struct {
 
 func newWorld(t fataler) *world {
 	return &world{
-		t: t, now: start, policy: Policy{AllowImport: true, AllowReveal: true, Gateway: true, Level: 2},
+		t: t, now: start, policy: Policy{AllowImport: true, AllowReveal: true, Gateway: true, Level: NewestLevel},
 		keys: map[string]*ecdsa.PrivateKey{},
 	}
 }
 
-// command starts a command at the world's time.
+// command starts a command at the world's time. It is Strict, as the state machine makes every command.
 func (w *world) command() *Command {
 	w.salts++
 	salt := make([]byte, SaltSize)
 	binary.BigEndian.PutUint64(salt, w.salts*0x9e3779b97f4a7c15)
 	return &Command{
 		Time: w.now, Tenant: "acme", Account: "ann", Actor: "spiffe://strongroom.example/frontend/acme/web", Salt: salt,
-		Node: "n1", Module: "SC-0001",
+		Node: "n1", Module: "SC-0001", Strict: true,
 	}
 }
 
@@ -108,9 +109,10 @@ func (w *world) apply(c *Command) Result {
 		if used || first.Next == nil || known && !strings.Contains(w.entries[first.Result.Entry], `"outcome":"locked"`) {
 			w.t.Fatalf("%v was coalesced", first.Result)
 		}
-	case first.Result.Outcome == Wrong && first.Entry == nil && !silent:
+	case first.Entry == nil && !silent: // a text that was refused before
 		w.coalesced++
-		if !decoded.Enter.Combined || first.Next == nil || !strings.Contains(w.entries[first.Result.Entry], `"operation":"verify-combined"`) {
+		sameOutcome := `"outcome":"` + first.Result.Outcome.String() + `"`
+		if first.Next == nil || !strings.Contains(w.entries[first.Result.Entry], sameOutcome) {
 			w.t.Fatalf("%v was coalesced", first.Result)
 		}
 	case silent && (first.Entry != nil || first.Next != nil || first.Erase || len(first.Notices) > 0):
@@ -167,6 +169,7 @@ func (w *world) create() *Command {
 	return c
 }
 
+// enrol adds a device without the step-up that Guarded asks for, to set an account up. See another for that rule.
 func (w *world) enrol(id string, p otp.Params) *Command {
 	c := w.command()
 	c.Enrol = &Enrol{Door: SealedDoor, MACs: 1, Credential: Credential{
@@ -189,6 +192,20 @@ func (w *world) verify(matches ...Match) *Command {
 	if w.state != nil {
 		c.Verify.Keys = w.state.Keys
 	}
+	return c
+}
+
+// verifyWithMAC is verify with the code's MAC, which a node leaves out only for a right code on an account that
+// remembers no wrong one. The same matches are the same code. Without a match, each call is another guess.
+func (w *world) verifyWithMAC(matches ...Match) *Command {
+	c := w.verify(matches...)
+	code := c.Salt
+	if len(matches) > 0 {
+		code = fmt.Append(nil, matches)
+	}
+
+	mac := sha256.Sum256(code)
+	c.Verify.Repeat = mac[:RepeatSize]
 	return c
 }
 
@@ -218,4 +235,9 @@ func ann(t testing.TB, devices ...string) *world {
 func requestID(n byte) (id RequestID) {
 	id[0], id[15] = n, n
 	return id
+}
+
+// newEpoch is what a restore begins at the newest level.
+func newEpoch(number uint32, gap Time) Epoch {
+	return Epoch{Number: number, Gap: gap, EndsRemovals: true, DoubtsPasswordChanges: true}
 }
