@@ -24,14 +24,15 @@ type changeWatch struct {
 // hasProof reports whether the command names a recent sign-in with a factor that the policy takes for changes.
 func (w *changeWatch) hasProof(before *State, c *Command) bool {
 	now := committedTime(before, c)
-	if before.Enrolment.Mode == TwoStep {
-		return before.StepFresh(now)
+	signIn, isFinished := w.finished[c.FindStepUp()]
+	isRecent := isFinished && now-signIn.Ended < 10*minute
+	if before.Enrolment.Mode == TwoStep { // a passkey may have signed just before that was turned on
+		return before.StepFresh(now) || (isRecent && w.keys[signIn.By] != nil)
 	}
 
-	signIn, isFinished := w.finished[c.FindStepUp()]
 	needsPasskey := w.policy.PasskeyRequired && len(before.Passkeys.List) > 0
 	isStrongEnough := signIn.By != PassID && (!needsPasskey || w.keys[signIn.By] != nil)
-	return isFinished && isStrongEnough && now-signIn.Ended < 10*minute
+	return isRecent && isStrongEnough
 }
 
 func listFactors(s *State) (ids []string) {
