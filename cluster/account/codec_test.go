@@ -489,7 +489,7 @@ func FuzzDecodeState(f *testing.F) {
 			t.Errorf("%x can't be read again: %v", b, err)
 		}
 		// Whatever a store holds, an attempt on it is decided and leaves a state that can be read.
-		w := &world{t: t, state: s, now: s.Time, coalesced: s.Refused.Count}
+		w := &world{t: t, policy: Policy{Level: NewestLevel}, state: s, now: s.Time, coalesced: s.Refused.Count}
 		w.apply(w.verify())
 		w.apply(w.begin("new"))
 		w.apply(w.enter(""))
