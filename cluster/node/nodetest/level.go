@@ -11,20 +11,20 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// NewAtEarlierLevel is New for a cluster that stays at the feature level before the newest one, until raiseLevel is called.
+// NewAtEarlierLevel is New for a cluster that stays at the last release's feature level, until raiseLevel is called.
 func NewAtEarlierLevel(t testing.TB, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
-	return NewHeldAtLevel(t, machine.Known-1, options...)
+	return newHeldAtLevel(t, machine.Floor, options)
 }
 
 // NewBelowFloor is New for a cluster whose feature level is too low for the node to serve, until raiseLevel is called.
 func NewBelowFloor(t testing.TB, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
-	return NewHeldAtLevel(t, machine.Floor-1, options...)
+	return newHeldAtLevel(t, machine.Floor-1, options)
 }
 
-// NewHeldAtLevel is New for a cluster that stays at a feature level, until raiseLevel is called. Then it rises to the newest one.
-func NewHeldAtLevel(t testing.TB, level uint32, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
+// newHeldAtLevel is New for a cluster that stays at a feature level, until raiseLevel raises it to the newest one.
+func newHeldAtLevel(t testing.TB, level uint32, options []func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
 	members := &olderMembers{level: level}
 	n = newAtLevel(t, level, append(options, func(c *node.Config) {
@@ -69,8 +69,5 @@ func withFoundingLevel(founding []byte, level uint32) ([]byte, error) {
 		return nil, err
 	}
 	command.Found.Level.Number = level
-	if level < machine.LevelModuleLabels {
-		command.Found.Member.Labels, command.Found.SafeLabel = nil, nil
-	}
 	return command.Encode(), nil
 }
