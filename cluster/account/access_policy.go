@@ -15,11 +15,8 @@ import (
 	"unicode/utf8"
 )
 
-// LevelAccessRules is the feature level from which a node may set AccessPolicy, Command.Rules and Waive.
-const LevelAccessRules = 6
-
-// LevelEmptyGroups is the feature level from which a node may set AccessPolicy.GroupsMayBeEmpty.
-const LevelEmptyGroups = 7
+// levelAccessRules is the feature level from which a node may set AccessPolicy, Command.Rules and Waive.
+const levelAccessRules = 6
 
 // AccessPolicy is the part of a tenant's policy that depends on the application. The cluster sees neither the directory
 // nor the person. So a connector (a client that speaks another product's protocol, such as RADIUS) picks the access
@@ -103,7 +100,7 @@ func (p AccessPolicy) ComputeRulesVersion() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// HasAccessSettings reports whether the policy needs LevelAccessRules.
+// HasAccessSettings reports whether the policy needs levelAccessRules.
 func (p AccessPolicy) HasAccessSettings() bool {
 	return p.RulesVersion != "" || len(p.Groups)+len(p.RuleClients)+len(p.EnrolApplications)+len(p.EnrolAccounts) > 0
 }

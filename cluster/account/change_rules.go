@@ -7,11 +7,11 @@ import "slices"
 // needs no step-up: a report of a loss or of a plain password change, a suspension, a veto, a device's sign-out, and
 // the removal of a browser or an app password. Acts of officers, invitations and recoveries aren't affected either.
 
-// LevelEnforcedStepUps is the feature level from which a node may set Policy.EnforceStepUps, Suspend.SignIn and
+// levelEnforcedStepUps is the feature level from which a node may set Policy.EnforceStepUps, Suspend.SignIn and
 // ChangePassword.FollowsReset, and from which Pass.SignIns is recorded.
-const LevelEnforcedStepUps = 9
+const levelEnforcedStepUps = 9
 
-func (p Policy) enforcesStepUps() bool { return p.EnforceStepUps && p.Level >= LevelEnforcedStepUps }
+func (p Policy) enforcesStepUps() bool { return p.EnforceStepUps && p.Level >= levelEnforcedStepUps }
 
 // decideUnderChangeRules decides a command about an existing account whose tenant has EnforceStepUps.
 func (s *State) decideUnderChangeRules(policy Policy, cmd *Command) Decision {

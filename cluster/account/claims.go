@@ -13,7 +13,7 @@ type Claims struct {
 	OnBehalfOf string `cbor:"1,keyasint,omitempty"`
 	// Service is what somebody signs in to.
 	Service string `cbor:"2,keyasint,omitempty"`
-	// Occasion needs LevelSignInFacts. Decision.RecordSignIn logs it, with its commas escaped.
+	// Occasion needs levelSignInFacts. Decision.RecordSignIn logs it, with its commas escaped.
 	Occasion Occasion `cbor:"205,keyasint,omitzero"`
 
 	// The following claims need LevelWarnings, and are not logged.

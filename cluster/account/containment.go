@@ -91,11 +91,11 @@ var containmentTable = [...]containment{
 		unusedSeeds:  endsFrom(LevelContainment),
 	},
 	eventLostPhone: {
-		sessions:     endsFrom(LevelTheftReports),
+		sessions:     endsFrom(levelTheftReports),
 		browsers:     endsFrom(levelBrowsersEndWithSessions),
 		appPasswords: endsFrom(LevelContainment),
 		recovery:     endsFrom(LevelContainment),
-		unusedSeeds:  endsFrom(LevelTheftReports),
+		unusedSeeds:  endsFrom(levelTheftReports),
 	},
 	eventSignOutEverywhere: {
 		sessions:     endsFrom(levelProofsEndForGood),

@@ -79,7 +79,7 @@ type Credential struct {
 	// Locked is true if the device's key has always been protected by a lock that verifies the owner, as the front-end
 	// said when it added the device. It never changes, because an earlier copy of the key would have no lock.
 	Locked bool `cbor:"29,keyasint,omitempty"`
-	// Confirmed is when the first right code made an unused seed a factor; 0: that hasn't happened from LevelDismissals
+	// Confirmed is when the first right code made an unused seed a factor; 0: that hasn't happened from levelDismissals
 	// on.
 	Confirmed Time `cbor:"30,keyasint,omitempty"`
 }

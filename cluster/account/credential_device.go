@@ -61,7 +61,7 @@ func (q *CheckDevice) decide(policy Policy, prev *State, cmd *Command) Decision 
 		return saveAndRemember(next, cmd, result)
 	}
 	// it would be a trusted browser by another name
-	if policy.Level >= LevelWebApps && policy.NoBrowserTrust && result.key.IsWebApp() {
+	if policy.Level >= levelWebApps && policy.NoBrowserTrust && result.key.IsWebApp() {
 		result.outcome = RefusedByPolicy
 		return saveAndRemember(next, cmd, result)
 	}

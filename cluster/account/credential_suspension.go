@@ -20,7 +20,7 @@ type Suspend struct {
 	Credentials []string `cbor:"4,keyasint,omitempty"`
 	// Stolen says that Credentials may be in other hands. All proofs end, and the next reset ends what is added from now on.
 	Stolen bool `cbor:"5,keyasint,omitempty"`
-	// SignIn is the sign-in of the user who asks. Only Policy.EnforceStepUps reads it. It needs LevelEnforcedStepUps.
+	// SignIn is the sign-in of the user who asks. Only Policy.EnforceStepUps reads it. It needs levelEnforcedStepUps.
 	SignIn string `cbor:"6,keyasint,omitempty"`
 }
 
@@ -83,7 +83,7 @@ func (q *Suspend) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if q.Directory {
 		decision.Entry.Detail = "by the directory"
 	}
-	if policy.Level >= LevelSignInFacts && q.Lift && decision.Next.Suspended != 0 {
+	if policy.Level >= levelSignInFacts && q.Lift && decision.Next.Suspended != 0 {
 		decision.Entry.Detail = strings.TrimPrefix(decision.Entry.Detail+", "+audit.DetailStillSuspended, ", ")
 	}
 	return decision

@@ -12,7 +12,7 @@ const MaxSuspendedAtOnce = 64
 // log entry and its notice. A phone gets one text message for all.
 func (q *Suspend) decideForSeveral(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
-	if policy.Level < LevelHelpDesk || q.Stolen && policy.Level < LevelTheftReports {
+	if policy.Level < LevelHelpDesk || q.Stolen && policy.Level < levelTheftReports {
 		return saveAndRemember(next, cmd, verdict{outcome: RefusedByPolicy})
 	}
 	if i := slices.IndexFunc(q.Credentials, func(id string) bool { return !prev.hasCredential(id) }); i >= 0 {

@@ -64,7 +64,7 @@ func (s *State) WebResetFrom(policy Policy, credential *Credential) Time {
 // the policy forbids it, if the app's waiting period isn't over, or if the owner didn't unlock the app for this request
 // (isPresent is false).
 func (s *State) refusesWebReset(policy Policy, device *Credential, isPresent bool, now Time) bool {
-	if policy.Level < LevelWebApps || !device.IsWebApp() {
+	if policy.Level < levelWebApps || !device.IsWebApp() {
 		return false
 	}
 	from := s.WebResetFrom(policy, device)

@@ -54,30 +54,17 @@ const (
 
 	// LevelTightenings is the feature level from which a stricter policy ends proofs: see Tightenings.
 	LevelTightenings = 6
-	// LevelSignInOrigins is the feature level from which a node may set ChallengeRequest.Origin.
-	LevelSignInOrigins = 6
-	// LevelSessions is the feature level of the rules in session.go. From it on, a node may set NewSession and
+	// levelSessions is the feature level of the rules in session.go. From it on, a node may set NewSession and
 	// Command.StepUpSignature.
-	LevelSessions = 6
-	// LevelTheftReports is the feature level from which a node may set Suspend.Stolen.
-	LevelTheftReports = 6
+	levelSessions = 6
+	// levelTheftReports is the feature level from which a node may set Suspend.Stolen.
+	levelTheftReports = 6
 
-	// LevelWebApps is the feature level of the rules in credential_web.go. From it on, a node may set Credential.Push,
+	// levelWebApps is the feature level of the rules in credential_web.go. From it on, a node may set Credential.Push,
 	// Credential.Locked, UpdateDevice.Push, UpdateDevice.ClearPush and WebPolicy.
-	LevelWebApps = 5
-	// LevelLongTickets is the feature level from which a node may set Ticket.LongLived.
-	LevelLongTickets = 5
-	// LevelServiceNames is the feature level from which a node may set Begin.Service.
-	LevelServiceNames = 5
-	// LevelCodeLanguages is the feature level from which a node may set Command.Language.
-	LevelCodeLanguages = 5
+	levelWebApps = 5
 
 	// LevelHelpDesk is the feature level of the rules in managed_pass.go and managed_reopening.go. From it on, a node
 	// may set Suspend.Credentials, Command.Claims and ManagedPolicy.OfficerOrigins.
 	LevelHelpDesk = 5
-
-	// LevelProofGenerations is the feature level from which State.ProofGeneration means something.
-	LevelProofGenerations = levelProofsEndForGood
-	// LevelPasskeyTransports is the feature level from which a node may set AddPasskey.Transports.
-	LevelPasskeyTransports = 5
 )

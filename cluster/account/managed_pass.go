@@ -130,7 +130,7 @@ func (q *VerifyBackupCode) decideForPass(policy Policy, prev *State, cmd *Comman
 		used := sha256.Sum256(q.PassProof)
 		next.Pass.Left = copyWithout(prev.Pass.Left, func(code [sha256.Size]byte) bool { return code == used })
 		next.Pass.LastUsed, result.credential = next.Time, PassID
-		if at >= 0 && policy.Level >= LevelEnforcedStepUps {
+		if at >= 0 && policy.Level >= levelEnforcedStepUps {
 			next.Pass.SignIns = append(slices.Clip(prev.Pass.SignIns), q.SignIn)
 		}
 		decision := new(Enter).completeSignIn(policy, prev, next, cmd, result, at, PassID)

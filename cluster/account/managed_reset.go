@@ -49,7 +49,7 @@ func (q *Reset) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next.revokeGrant(GrantReset)
 	ended := q.withAdditionsSinceTheft(prev).removeCredentials(policy, next)
 	next.Management.AwaitsOwner, next.Management.Theft = policy.Level >= levelResetAwaitsOwner, 0
-	next.Management.WasReset = policy.Level >= LevelAccessRules && !prev.Management.HadFactor
+	next.Management.WasReset = policy.Level >= levelAccessRules && !prev.Management.HadFactor
 	from := next.Time + policy.resetWait()
 
 	decision := saveState(next, cmd, verdict{outcome: Done})

@@ -127,7 +127,7 @@ type AddPasskey struct {
 	Attestation []byte `cbor:"5,keyasint,omitempty"`
 	SignIn      string `cbor:"6,keyasint,omitempty"` // SignIn and Invitation are as in Enrol
 	Invitation  string `cbor:"7,keyasint,omitempty"`
-	// Transports are those that the browser has named. They need LevelPasskeyTransports.
+	// Transports are those that the browser has named.
 	Transports Transports `cbor:"8,keyasint,omitempty"`
 }
 

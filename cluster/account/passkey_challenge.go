@@ -27,7 +27,7 @@ const (
 	actionKeysOnlyOn  = "keys_only_on"
 	actionKeysOnlyOff = "keys_only_off"
 	actionDelete      = "delete_account"
-	actionDismiss     = "dismiss_warnings" // from LevelDismissals on
+	actionDismiss     = "dismiss_warnings" // from levelDismissals on
 )
 
 func (q *ChallengeRequest) validate(v *validation, purpose Purpose) {

@@ -102,7 +102,7 @@ func (p PasskeyPolicy) checkAuthenticatorFlags(flags webauthn.Flags) error {
 // node then skips the comparison, so the refusal is logged without counting towards the lockout. s may be nil, and
 // policy.Level must be set.
 func (s *State) IsEveryCodeRefusedByPolicy(policy Policy, cmd *Command) bool {
-	return policy.Level >= LevelSignInFacts && s.isRefusedAsNonPasskey(policy, cmd)
+	return policy.Level >= levelSignInFacts && s.isRefusedAsNonPasskey(policy, cmd)
 }
 
 // isRefusedAsNonPasskey reports whether the policy requires a passkey while the command offers a different kind of

@@ -19,12 +19,9 @@ type ChangePassword struct {
 	// PasswordMark replaces that of the sessions which SignIn has opened. Otherwise, their front-end would end them.
 	PasswordMark string `cbor:"4,keyasint,omitempty"`
 	// FollowsReset says that the same request has redeemed the grant for a new password, which takes the place of a
-	// step-up. It needs LevelEnforcedStepUps.
+	// step-up. It needs levelEnforcedStepUps.
 	FollowsReset bool `cbor:"5,keyasint,omitempty"`
 }
-
-// LevelNewPasswordMarks is the feature level from which a node may set ChangePassword.PasswordMark.
-const LevelNewPasswordMarks = 7
 
 func (q *ChangePassword) operationName() string {
 	if q.Security {

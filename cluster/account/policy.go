@@ -37,7 +37,7 @@ type Policy struct {
 	// SignedStepUps accepts a sign-in as the step-up for a change only with a signature of its session's key, or a
 	// passkey's approval of that change: see isStepUpBorrowed.
 	SignedStepUps bool `cbor:"118,keyasint,omitempty" json:"signed_step_ups,omitempty"`
-	// EnforceStepUps makes the cluster apply the rules for changes in change_rules.go. It needs LevelEnforcedStepUps.
+	// EnforceStepUps makes the cluster apply the rules for changes in change_rules.go. It needs levelEnforcedStepUps.
 	EnforceStepUps bool `cbor:"119,keyasint,omitempty" json:"enforce_step_ups,omitempty"`
 	// FoldNames makes names that differ only in case or width one account. The node applies it; no transition reads it.
 	FoldNames bool           `cbor:"54,keyasint,omitempty" json:"fold_names,omitempty"`

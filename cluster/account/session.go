@@ -59,7 +59,7 @@ const (
 // read them.
 type Sessions struct {
 	List []Session `cbor:"1,keyasint,omitempty"` // oldest first
-	// Replaced is empty below LevelTokensPassOn. The oldest comes first.
+	// Replaced is empty below levelTokensPassOn. The oldest comes first.
 	Replaced []ReplacedSession `cbor:"2,keyasint,omitempty"`
 }
 
@@ -142,7 +142,7 @@ func (d *Decision) editSessions(prev *State) *Sessions {
 // requested, or keeps the acting session valid.
 func (d *Decision) updateSessions(policy Policy, prev *State, cmd *Command) {
 	switch {
-	case policy.Level < LevelSessions || prev == nil:
+	case policy.Level < levelSessions || prev == nil:
 	case d.Erase:
 		*d.editSessions(prev) = Sessions{}
 	case d.Next == nil:

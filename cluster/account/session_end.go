@@ -14,7 +14,7 @@ type EndSession struct {
 	// Expired marks the cluster's own command to erase the expired sessions.
 	Expired bool `cbor:"2,keyasint,omitempty"`
 	// Successor is the id of a session that takes over the applications of this one. It needs LevelLogouts.
-	// From LevelTokensPassOn on, it also takes over the tokens.
+	// From levelTokensPassOn on, it also takes over the tokens.
 	Successor string `cbor:"70,keyasint,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func (q *EndSession) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	decision := saveAndRemember(next, cmd, result)
 	sessions := decision.editSessions(prev)
-	if q.Successor != "" && policy.Level >= LevelTokensPassOn {
+	if q.Successor != "" && policy.Level >= levelTokensPassOn {
 		sessions.dropEndedTokens(policy, next)
 		sessions.passTokensOn(result.subject, q.Successor)
 	}

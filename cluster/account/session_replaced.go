@@ -2,8 +2,8 @@ package account
 
 import "slices"
 
-// LevelTokensPassOn is the feature level from which the tokens of a replaced session stay valid with its successor.
-const LevelTokensPassOn = 9
+// levelTokensPassOn is the feature level from which the tokens of a replaced session stay valid with its successor.
+const levelTokensPassOn = 9
 
 // maxReplacedSessions is how many keys of replaced sessions an account keeps. A further one ends the tokens of the
 // oldest.

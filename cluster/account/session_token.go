@@ -124,7 +124,7 @@ type IssueToken struct {
 	Verifier string     `cbor:"2,keyasint,omitempty"` // of PKCE
 	Service  string     `cbor:"3,keyasint,omitempty"` // the client, as people know it
 
-	Statement *TokenStatement `cbor:"4,keyasint,omitempty"` // nil below LevelTokenStatements
+	Statement *TokenStatement `cbor:"4,keyasint,omitempty"` // nil below levelTokenStatements
 	HasLogout bool            `cbor:"5,keyasint,omitempty"` // the client takes back-channel logouts; from LevelLogouts on
 }
 
@@ -175,7 +175,7 @@ func (q *IssueToken) decide(policy Policy, prev *State, cmd *Command) Decision {
 		return logOnly(prev, cmd, result)
 	}
 
-	if result.outcome == Done && q.Statement != nil && policy.Level >= LevelTokenStatements {
+	if result.outcome == Done && q.Statement != nil && policy.Level >= levelTokenStatements {
 		result.clusterKey = audit.TokenKeyPrefix + q.Statement.KeyID
 		result.detail = q.describe(session, q.Statement.listDetails(prev, cmd, session)...)
 	}

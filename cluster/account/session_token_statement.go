@@ -9,9 +9,9 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// LevelTokenStatements is the feature level from which the entry of an ID token has what an auditor needs to
+// levelTokenStatements is the feature level from which the entry of an ID token has what an auditor needs to
 // check the token.
-const LevelTokenStatements = 7
+const levelTokenStatements = 7
 
 // TokenStatement is what a front-end says about the ID token that it is about to sign. It only goes into the log.
 type TokenStatement struct {

@@ -46,7 +46,7 @@ func (s *State) assuranceOf(policy Policy, cmd *Command, by string) Assurance {
 	switch {
 	case cmd.Verify != nil, cmd.Enter != nil, cmd.CheckBrowser != nil, cmd.CheckDevice != nil,
 		cmd.VerifyBackupCode != nil, cmd.VerifyPasskey != nil:
-		isWebApp := policy.Level >= LevelWebApps && s.Find(credentialOfChannel(by)).IsWebApp()
+		isWebApp := policy.Level >= levelWebApps && s.Find(credentialOfChannel(by)).IsWebApp()
 		if s.Assurance() == TwoFactorLevel || isWebApp {
 			return TwoFactorLevel
 		}

@@ -92,7 +92,7 @@ func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 	decision := saveAndRemember(next, cmd, result)
 	signIn := &next.SignIns[len(next.SignIns)-1]
 	signIn.Limits = policy.findMethodLimits(cmd.Rules)
-	if policy.Level >= LevelSignInFacts {
+	if policy.Level >= levelSignInFacts {
 		signIn.LimitingRules = policy.listLimitingRules(cmd.Rules)
 	}
 	if policy.Level >= levelNoCodesInVain && policy.refusesCodesIn(signIn) || signIn.Limits.Refused.has(methodOTP) {

@@ -7,9 +7,9 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// LevelSignInFacts is the feature level from which log entries have audit.SignInFacts. From it on, a node may set
+// levelSignInFacts is the feature level from which log entries have audit.SignInFacts. From it on, a node may set
 // Claims.Occasion, and propose ReportRefusal and CountRefusals.
-const LevelSignInFacts = 7
+const levelSignInFacts = 7
 
 // Occasion is the application, country and purpose of a sign-in, as its request gives them. It only goes into the log.
 type Occasion struct {
@@ -41,7 +41,7 @@ type AwaitedToken struct {
 // RecordSignIn adds to a decision's log entry what auditors need to know about an accepted or refused sign-in, such as
 // the application and the factor. It changes no result. prev is the state before the command, or nil.
 func (d *Decision) RecordSignIn(policy Policy, prev *State, cmd *Command) {
-	if policy.Level < LevelSignInFacts {
+	if policy.Level < levelSignInFacts {
 		return
 	}
 

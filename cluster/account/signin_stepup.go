@@ -7,9 +7,6 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
-// LevelSignedStepUps is the feature level from which a node may set Policy.SignedStepUps.
-const LevelSignedStepUps = 7
-
 // FindStepUp returns the id of the sign-in that a change names as its owner's proof.
 func (c *Command) FindStepUp() string {
 	switch {
@@ -81,7 +78,7 @@ func StepUpMessage(signInID string) []byte { return message.New("strongroom/step
 // owner signs in at the portal, or at a VPN.
 func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
 	switch stepUp := s.SignIn(cmd.FindStepUp()); {
-	case policy.Level < LevelSessions || stepUp == nil || stepUp.End != Verified:
+	case policy.Level < levelSessions || stepUp == nil || stepUp.End != Verified:
 		return false
 	case cmd.Suspend != nil && !policy.enforcesStepUps(): // it needs no step-up then
 		return false

@@ -13,7 +13,7 @@ type Ticket struct {
 	ID     []byte `cbor:"1,keyasint"`
 	Issued Time   `cbor:"2,keyasint"`
 	Holder []byte `cbor:"3,keyasint,omitempty"` // who alone can still use it; empty: it is spent
-	// LongLived gives it LongTicketLife. A node may set it from LevelLongTickets on.
+	// LongLived gives it LongTicketLife.
 	LongLived bool `cbor:"4,keyasint,omitempty"`
 }
 

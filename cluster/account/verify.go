@@ -146,7 +146,7 @@ func (s *State) acceptCode(policy Policy, i int, step otp.Step, cmd *Command) {
 	s.cloneCredentials()
 	credential := &s.Credentials[i]
 	credential.Watermark = step
-	if credential.Unused && policy.Level >= LevelDismissals {
+	if credential.Unused && policy.Level >= levelDismissals {
 		credential.Confirmed = s.Time
 	}
 	credential.LastUsed, credential.Unused, credential.Expires = s.Time, false, 0

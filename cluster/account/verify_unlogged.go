@@ -2,7 +2,7 @@ package account
 
 import "strongroom.internal/cluster/audit"
 
-// UnloggedRefusals counts, by reason, the refused attempts that have no log entry yet, from LevelSignInFacts on. They
+// UnloggedRefusals counts, by reason, the refused attempts that have no log entry yet, from levelSignInFacts on. They
 // are summed up in the log after the account's next entry, or by CountRefusals if none comes.
 type UnloggedRefusals struct {
 	Due         Time   `cbor:"1,keyasint,omitempty"` // when the leader proposes CountRefusals; 0: there are none

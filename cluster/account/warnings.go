@@ -20,7 +20,7 @@ type Warnings struct {
 
 	Codes    []SeenCode `cbor:"3,keyasint,omitempty"` // see countWrongCode
 	Notified Time       `cbor:"4,keyasint,omitempty"` // time of the last NoticeWrongCodes
-	Count    uint32     `cbor:"5,keyasint,omitempty"` // of all warnings from LevelDismissals on: see WarningsVersion
+	Count    uint32     `cbor:"5,keyasint,omitempty"` // of all warnings from levelDismissals on: see WarningsVersion
 }
 
 // Warning is a denied prompt, or a series of wrong codes after a verified password.
@@ -130,7 +130,7 @@ func describeWarning(prev *State, cmd *Command) Warning {
 }
 
 func (w *Warnings) add(policy Policy, warning Warning) {
-	if policy.Level >= LevelDismissals {
+	if policy.Level >= levelDismissals {
 		w.Count++
 	}
 	if len(w.List) == maxWarnings {

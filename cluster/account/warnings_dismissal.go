@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// LevelDismissals is the feature level from which the owner can dismiss warnings. From it on, a node may propose
+// levelDismissals is the feature level from which the owner can dismiss warnings. From it on, a node may propose
 // DismissWarnings, and a challenge with its action.
-const LevelDismissals = 9
+const levelDismissals = 9
 
 // DismissWarnings is the owner's statement that they caused all open warnings themselves. Those warnings then no longer
 // put the account at risk. A suspension or a disabling still does.
@@ -31,7 +31,7 @@ func (q *DismissWarnings) fingerprint() (kind uint8, about uint64) {
 }
 
 func (q *DismissWarnings) decide(policy Policy, prev *State, cmd *Command) Decision {
-	if policy.Level < LevelDismissals {
+	if policy.Level < levelDismissals {
 		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
 	}
 
@@ -72,7 +72,7 @@ func (q *DismissWarnings) findOutcome(policy Policy, prev *State, cmd *Command) 
 	return Done
 }
 
-// WarningsVersion identifies the open warnings, or is empty if there are none. From LevelDismissals on, it changes with
+// WarningsVersion identifies the open warnings, or is empty if there are none. From levelDismissals on, it changes with
 // each new warning. It doesn't change when a warning loses its details with age.
 func (s *State) WarningsVersion() string {
 	if s.WarnedSince() == 0 {

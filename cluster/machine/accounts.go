@@ -105,7 +105,7 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 		return account.Decision{}, err
 	}
 	decision.ApplyRotation(rotation, accountState, cmd)
-	if level.Number >= LevelAuditDetails && decision.Entry != nil {
+	if level.Number >= levelAuditDetails && decision.Entry != nil {
 		decision.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, accountState, cmd, &decision),
 			decision.Entry.Detail)
 	}

@@ -8,8 +8,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// LevelBackupEntries is the feature level from which the log has an entry for each backup that a node makes or opens.
-const LevelBackupEntries = 7
+// levelBackupEntries is the feature level from which the log has an entry for each backup that a node makes or opens.
+const levelBackupEntries = 7
 
 // BackupUse logs that a node's module derives a backup's encryption key, to make the backup or to check it. It changes
 // no state.
@@ -33,7 +33,7 @@ func (q *BackupUse) decide(tx Tx, _ account.Time) (decision, error) {
 		entry.key = hsm.KeyBinding
 	}
 
-	if isKnown, err := (State{tx}).AtLeast(LevelBackupEntries); err != nil || !isKnown {
+	if isKnown, err := (State{tx}).AtLeast(levelBackupEntries); err != nil || !isKnown {
 		return decision{entryDraft: entry, outcome: account.RefusedByPolicy}, err
 	}
 	return decision{entryDraft: entry, outcome: account.Done}, nil

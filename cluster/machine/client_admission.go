@@ -2,8 +2,8 @@ package machine
 
 import "strongroom.internal/cluster/account"
 
-// LevelUntilSuspended is the feature level from which a node may propose an admission with NoAdmissionEnd.
-const LevelUntilSuspended = 8
+// levelUntilSuspended is the feature level from which a node may propose an admission with NoAdmissionEnd.
+const levelUntilSuspended = 8
 
 // NoAdmissionEnd is the RenewUntil of a client that is admitted until it is suspended. Its keys expire as usual.
 //
@@ -16,7 +16,7 @@ const UntilSuspendedText = "suspended (no end date)"
 
 // describeAdmissionEnd returns the end of an admission as proposals and log entries state it at this feature level.
 func (l Level) describeAdmissionEnd(end account.Time) string {
-	if end == NoAdmissionEnd && l.Number >= LevelUntilSuspended {
+	if end == NoAdmissionEnd && l.Number >= levelUntilSuspended {
 		return UntilSuspendedText
 	}
 	return rfc3339(end)

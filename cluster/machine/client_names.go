@@ -8,9 +8,6 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// LevelWithheldNames is the feature level from which a node may set AdmitClient.NoNameSearch and SuspendClient.WithholdNames.
-const LevelWithheldNames = 7
-
 // Texts for log entries and proposals that restrict an auditor's access to account names. They are signed: never change
 // one.
 const (

@@ -67,9 +67,9 @@ type AdmitClient struct {
 	Key        [sha256.Size]byte `cbor:"2,keyasint"`
 	RenewUntil account.Time      `cbor:"3,keyasint"`
 	Life       account.Time      `cbor:"4,keyasint,omitempty"` // Client.Life; from level 4
-	NamesOf    []string          `cbor:"5,keyasint,omitempty"` // Client.NamesOf; from LevelAuditDetails
+	NamesOf    []string          `cbor:"5,keyasint,omitempty"` // Client.NamesOf; from levelAuditDetails
 
-	NoNameSearch bool `cbor:"6,keyasint,omitempty"` // Client.NoNameSearch; from LevelWithheldNames
+	NoNameSearch bool `cbor:"6,keyasint,omitempty"` // Client.NoNameSearch
 }
 
 func (a *AdmitClient) check(string) error {
@@ -258,8 +258,7 @@ func (q *RenewClient) decide(tx Tx, now account.Time) (decision, error) {
 type SuspendClient struct {
 	Identity string `cbor:"1,keyasint"`
 	Reopen   bool   `cbor:"2,keyasint,omitempty"`
-	// WithholdNames only revokes an auditor's access to account names, and doesn't suspend its keys. It needs
-	// LevelWithheldNames.
+	// WithholdNames only revokes an auditor's access to account names, and doesn't suspend its keys.
 	WithholdNames bool `cbor:"3,keyasint,omitempty"`
 }
 

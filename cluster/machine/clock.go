@@ -14,8 +14,8 @@ import (
 // were ahead and are corrected, everything would stand still until they caught up. So each node whose clock is behind
 // the state signs that, and a majority sets the state's time back. Only the log keeps the later time.
 
-// LevelClockCorrections is the feature level from which a node may propose CorrectClock.
-const LevelClockCorrections = 8
+// levelClockCorrections is the feature level from which a node may propose CorrectClock.
+const levelClockCorrections = 8
 
 // maxKeptCorrections is how many clock corrections the state keeps. The log has all of them.
 const maxKeptCorrections = 100
@@ -91,7 +91,7 @@ func (*Machine) CorrectedLogTime(reader Reader, logTime int64) (int64, error) {
 // FindClockError returns the vote that a node with the time now should sign, or nil if the state isn't ahead of that
 // time, or the node has already voted.
 func (s State) FindClockError(node string, now, logTime account.Time) (*CorrectClock, error) {
-	if isKnown, err := s.AtLeast(LevelClockCorrections); err != nil || !isKnown {
+	if isKnown, err := s.AtLeast(levelClockCorrections); err != nil || !isKnown {
 		return nil, err
 	}
 	intent, err := s.Intent()

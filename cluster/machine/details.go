@@ -9,22 +9,22 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// LevelAuditDetails is the feature level from which log entries name the proposal that authorised them and are never
+// levelAuditDetails is the feature level from which log entries name the proposal that authorised them and are never
 // truncated, reads of the log are logged, and auditors can get account names.
-const LevelAuditDetails = 6
+const levelAuditDetails = 6
 
 // joinDetails joins the non-empty parts into the detail text of a log entry.
 func joinDetails(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
 }
 
-// splitLongDetails splits each entry whose detail exceeds audit.MaxDetail into several entries, from LevelAuditDetails
+// splitLongDetails splits each entry whose detail exceeds audit.MaxDetail into several entries, from levelAuditDetails
 // on.
 func (s State) splitLongDetails(entries []*audit.Entry) ([]*audit.Entry, error) {
 	if !slices.ContainsFunc(entries, func(e *audit.Entry) bool { return len(e.Detail) > audit.MaxDetail }) {
 		return entries, nil
 	}
-	if isOn, err := s.AtLeast(LevelAuditDetails); err != nil || !isOn {
+	if isOn, err := s.AtLeast(levelAuditDetails); err != nil || !isOn {
 		return entries, err
 	}
 	var all []*audit.Entry
@@ -37,7 +37,7 @@ func (s State) splitLongDetails(entries []*audit.Entry) ([]*audit.Entry, error) 
 // addAuthority records who authorised an operation: it appends the proposal's id, proposer and approvers to the detail
 // of each log entry in result. It skips details that are JSON, so that they stay valid.
 func (p *Proposal) addAuthority(state State, result *decision) error {
-	if isOn, err := state.AtLeast(LevelAuditDetails); err != nil || !isOn {
+	if isOn, err := state.AtLeast(levelAuditDetails); err != nil || !isOn {
 		return err
 	}
 	authority := joinDetails(audit.DetailProposal+p.ID, audit.DetailProposer+p.By, audit.DetailApprovers+strings.Join(p.Yes, " "))
@@ -62,7 +62,7 @@ func (p *Proposal) addAuthority(state State, result *decision) error {
 
 // draftChangeEntries returns an entry for each setting that differs from the old policy.
 func (p *SetPolicy) draftChangeEntries(state State) (entries []entryDraft, err error) {
-	if isOn, err := state.AtLeast(LevelAuditDetails); err != nil || !isOn {
+	if isOn, err := state.AtLeast(levelAuditDetails); err != nil || !isOn {
 		return nil, err
 	}
 	old, err := state.Policy(p.Tenant)

@@ -214,7 +214,7 @@ type DrillRecord struct {
 
 	FaultySafes []FaultySafe `cbor:"5,keyasint,omitempty"`
 
-	// HadWriterOffNodes is what State.HasWriterOffNodes said at LastTime. It is false below LevelReports.
+	// HadWriterOffNodes is what State.HasWriterOffNodes said at LastTime. It is false below levelReports.
 	HadWriterOffNodes bool `cbor:"6,keyasint,omitempty"`
 }
 

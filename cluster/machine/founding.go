@@ -37,7 +37,7 @@ type Found struct {
 	// Order is a CreateCluster with its signatures; nil if one person has created the cluster with one node.
 	Order *Proposal `cbor:"6,keyasint,omitempty"`
 
-	SafeLabel *SafeLabel `cbor:"7,keyasint,omitempty"` // nil below LevelModuleLabels
+	SafeLabel *SafeLabel `cbor:"7,keyasint,omitempty"` // nil below levelModuleLabels
 }
 
 const opFoundCluster = "found-cluster"

@@ -9,8 +9,8 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// LevelImages is the feature level from which operators can approve an image.
-const LevelImages = 6
+// levelImages is the feature level from which operators can approve an image.
+const levelImages = 6
 
 // Image is an update for nodes that boot the appliance's image.
 type Image struct {
@@ -93,7 +93,7 @@ func (q *SetImage) textLines(state State) ([]string, error) {
 
 func (q *SetImage) decide(tx Tx, now account.Time) (decision, error) {
 	result := decision{entryDraft: entryDraft{operation: "approve-image"}, outcome: account.RefusedByPolicy}
-	if known, err := (State{tx}).AtLeast(LevelImages); err != nil || !known || q.check("") != nil {
+	if known, err := (State{tx}).AtLeast(levelImages); err != nil || !known || q.check("") != nil {
 		return result, err
 	}
 	old, err := State{tx}.ApprovedImage()

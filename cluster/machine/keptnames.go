@@ -117,7 +117,7 @@ func (s State) TenantsWithExpiredNames(now account.Time) (tenants []string, err 
 }
 
 // ForgetNames deletes one batch of the names of a tenant's erased accounts whose retention time is over. It needs
-// LevelAuditDetails.
+// levelAuditDetails.
 type ForgetNames struct {
 	Tenant string `cbor:"1,keyasint"`
 }

@@ -12,8 +12,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// LevelKeySets is the feature level from which all keys of the cluster can be rotated.
-const LevelKeySets = 6
+// levelKeySets is the feature level from which all keys of the cluster can be rotated.
+const levelKeySets = 6
 
 // KeySetNames lists the keys that are sealed under the wrapping key, and rotated together.
 func KeySetNames() []hsm.KeyName {
@@ -120,12 +120,12 @@ func (q *RotateKey) KeySetLines() (lines []string) {
 func (s State) CheckKeySet(rotation *RotateKey) (refusal string, err error) {
 	next, errNext := s.NextKeySet()
 	members, errMembers := s.Members()
-	isKnown, errLevel := s.AtLeast(LevelKeySets)
+	isKnown, errLevel := s.AtLeast(levelKeySets)
 	switch err := errors.Join(errNext, errMembers, errLevel); {
 	case err != nil:
 		return "", err
 	case rotation.All && !isKnown:
-		return fmt.Sprintf("only a cluster with feature level %d rotates all keys", LevelKeySets), nil
+		return fmt.Sprintf("only a cluster with feature level %d rotates all keys", levelKeySets), nil
 	case !rotation.All && (next.Version != 0 || len(rotation.Stolen) > 0):
 		return "this rotation must be one of all keys", nil
 	}

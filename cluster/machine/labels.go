@@ -43,7 +43,7 @@ func (l *ModuleLabels) check() error {
 }
 
 // textLines describes the labels for operators to sign. For nil, it returns the line that is used below
-// LevelModuleLabels.
+// levelModuleLabels.
 func (l *ModuleLabels) textLines() []string {
 	if l == nil {
 		return []string{"module proof: none: the keys may have been made in software"}
@@ -102,19 +102,19 @@ func (a *ApproveNode) check(string) error {
 }
 
 func (f *Found) checkLabels() error {
-	if (f.Member.Labels != nil || f.SafeLabel != nil) && (f.Level == nil || f.Level.Number < LevelModuleLabels) {
-		return fmt.Errorf("labels that describe modules need feature level %d", LevelModuleLabels)
+	if (f.Member.Labels != nil || f.SafeLabel != nil) && (f.Level == nil || f.Level.Number < levelModuleLabels) {
+		return fmt.Errorf("labels that describe modules need feature level %d", levelModuleLabels)
 	}
 	return errors.Join(f.Member.Labels.check(), f.SafeLabel.check())
 }
 
-// hasLabelsTooEarly reports whether the act has labels although the cluster is below LevelModuleLabels, where a member
+// hasLabelsTooEarly reports whether the act has labels although the cluster is below levelModuleLabels, where a member
 // may be unable to decode them.
 func (a *ApproveNode) hasLabelsTooEarly(state State) (bool, error) {
 	if a == nil || a.Labels == nil {
 		return false, nil
 	}
-	known, err := state.AtLeast(LevelModuleLabels)
+	known, err := state.AtLeast(levelModuleLabels)
 	return !known, err
 }
 

@@ -96,7 +96,7 @@ func (q *LabelSafe) check(string) error { return q.Label.check() }
 
 // Outcome returns the outcome that the command would have. That is Exists if it wouldn't change the stored label.
 func (q *LabelSafe) Outcome(state State) (account.Outcome, error) {
-	if known, err := state.AtLeast(LevelModuleLabels); err != nil || !known {
+	if known, err := state.AtLeast(levelModuleLabels); err != nil || !known {
 		return account.RefusedByPolicy, err
 	}
 	info, _, err := state.Cluster()

@@ -100,7 +100,7 @@ func checkModuleNames(names []string) error {
 // addAcknowledgements extends a decision, so that it logs and stores an operator's acknowledgement of these software
 // modules.
 func (d *decision) addAcknowledgements(tx Tx, names []string) error {
-	if known, err := (State{tx}).AtLeast(LevelModuleLabels); err != nil || !known {
+	if known, err := (State{tx}).AtLeast(levelModuleLabels); err != nil || !known {
 		d.outcome = account.RefusedByPolicy
 		return err
 	}

@@ -22,7 +22,7 @@ import (
 //	   room for a new one. Unanswered prompts are bounded, and web apps have push and a policy. Officers sign with passkeys,
 //	   also for a temporary pass. The MACs of plain codes are under a key that is derived from the pepper
 //	6  a cluster begins with several nodes that operators have signed for. Modules have labels. Operators approve images.
-//	   See also LevelAuditDetails
+//	   See also levelAuditDetails
 //	7  the cluster records safes, stored backups and drills, and can have two operators. Operators can undo a stop.
 //	   Credentials inherit the methods of their proof, and the end of all sessions ends the trust in browsers.
 //	   Browsers and unfinished enrolments end with the factor that added them, and a new QR code ends unused ones.
@@ -93,8 +93,8 @@ const (
 	levelHelpDesk = account.LevelHelpDesk // officers sign with passkeys, and help desks open proposals
 )
 
-// LevelModuleLabels is the feature level from which nodes and safes have labels, and two members can't have the same TPM.
-const LevelModuleLabels = 6
+// levelModuleLabels is the feature level from which nodes and safes have labels, and two members can't have the same TPM.
+const levelModuleLabels = 6
 
 // Level is the feature level of a state. It rises when all members know the next one, and never falls.
 type Level struct {

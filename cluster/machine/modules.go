@@ -183,9 +183,9 @@ func (s State) FindProposedModuleClash(member Member, now account.Time) (*Module
 	return member.findClash(proposed), err
 }
 
-// refusesModule reports whether a node must be refused for a ModuleClash. That rule holds from LevelModuleLabels on.
+// refusesModule reports whether a node must be refused for a ModuleClash. That rule holds from levelModuleLabels on.
 func (s State) refusesModule(member Member, now account.Time) (bool, error) {
-	if holds, err := s.AtLeast(LevelModuleLabels); err != nil || !holds {
+	if holds, err := s.AtLeast(levelModuleLabels); err != nil || !holds {
 		return false, err
 	}
 	clash, err := s.FindModuleClash(member, now)

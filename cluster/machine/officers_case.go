@@ -6,8 +6,8 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// LevelSupportCases is the feature level from which a proposal to officers can have a SupportCase.
-const LevelSupportCases = 9
+// levelSupportCases is the feature level from which a proposal to officers can have a SupportCase.
+const levelSupportCases = 9
 
 // SupportCase says which call has led to a proposal to officers, as its proposer claims. Officers sign it, and the log
 // records it. Each field is optional, and neither is free text.
@@ -28,7 +28,7 @@ func (q *Propose) isSupportCaseAllowed(state State) (bool, error) {
 	if hasBadNumber || hasBadCheck || q.Act.OfficersTenant() == "" {
 		return false, nil
 	}
-	return state.AtLeast(LevelSupportCases)
+	return state.AtLeast(levelSupportCases)
 }
 
 // Text returns the lines that a support case adds to a proposal's text, between the roster and the act. They are

@@ -26,7 +26,7 @@ func (o Operator) keyUseRecord() string {
 	return fmt.Sprintf("%s%x", keyUsePrefix, sha256.Sum256(o.Key))
 }
 
-// KeyUse returns the record of an operator's key. It is the zero value below LevelReports.
+// KeyUse returns the record of an operator's key. It is the zero value below levelReports.
 func (s State) KeyUse(operator Operator) (KeyUse, error) {
 	return readOrZero[KeyUse](s, operator.keyUseRecord())
 }
@@ -73,7 +73,7 @@ func (c keyUseChange) plan(tx Tx) (write func(), err error) {
 
 // addKeyUses extends a decision by a change of the records, if the command leaves the cluster at this feature level.
 func (d *decision) addKeyUses(tx Tx, level uint32, change keyUseChange) error {
-	if level < LevelReports {
+	if level < levelReports {
 		return nil
 	}
 

@@ -159,7 +159,7 @@ type Propose struct {
 	Node string `cbor:"5,keyasint,omitempty"`
 	// RequestedBy is the account of the person at a help desk, as the desk claims.
 	RequestedBy string `cbor:"6,keyasint,omitempty"`
-	// SupportCase is nil if the proposer names none. It needs LevelSupportCases.
+	// SupportCase is nil if the proposer names none. It needs levelSupportCases.
 	SupportCase *SupportCase `cbor:"7,keyasint,omitempty"`
 }
 

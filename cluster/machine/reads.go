@@ -7,7 +7,7 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// ReadLog records that a node has handed out entries of the log, or names. It needs LevelAuditDetails.
+// ReadLog records that a node has handed out entries of the log, or names. It needs levelAuditDetails.
 type ReadLog struct {
 	Pseudonym string `cbor:"1,keyasint,omitempty"` // that was searched for
 	Detail    string `cbor:"2,keyasint"`

@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// LevelRecoveryKeys is the feature level from which nodes on the appliance's image get recovery keys for their disks.
-const LevelRecoveryKeys = 7
+// levelRecoveryKeys is the feature level from which nodes on the appliance's image get recovery keys for their disks.
+const levelRecoveryKeys = 7
 
 const (
 	recipientKeySize = 32 // bytes, X25519
@@ -54,7 +54,7 @@ func (q *RecoveryRecipient) check(string) error { return q.Validate() }
 
 func (q *RecoveryRecipient) decide(tx Tx, _ account.Time) (result decision, err error) {
 	state := State{tx}
-	isKnown, errLevel := state.AtLeast(LevelRecoveryKeys)
+	isKnown, errLevel := state.AtLeast(levelRecoveryKeys)
 	info, _, errInfo := state.Cluster()
 	approved, errSafe := state.Safe()
 	old, errOld := readOrZero[RecoveryRecipient](state, recipientRecord)
@@ -95,7 +95,7 @@ func (q *NodeRecoveryKey) check(node string) error {
 }
 
 func (q *NodeRecoveryKey) decide(tx Tx, _ account.Time) (result decision, err error) {
-	isKnown, errLevel := State{tx}.AtLeast(LevelRecoveryKeys)
+	isKnown, errLevel := State{tx}.AtLeast(levelRecoveryKeys)
 	old, errOld := readOrZero[NodeRecoveryKey](tx, recoveryKeyPrefix+q.Node)
 
 	result.entryDraft = entryDraft{operation: "report-recovery-key", subject: q.Node, detail: "none"}

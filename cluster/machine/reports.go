@@ -4,9 +4,9 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// LevelReports is the feature level from which the cluster records when each operator's key was last used, and which
+// levelReports is the feature level from which the cluster records when each operator's key was last used, and which
 // nodes write their backups off the nodes.
-const LevelReports = 9
+const levelReports = 9
 
 // ReportCommand tells the cluster something that a node has seen, and that the status needs. It gives nobody a
 // permission, and leaves no log entry. Exactly one pointer is set.
@@ -32,7 +32,7 @@ func (c *ReportCommand) check() error {
 
 // apply ignores a report that is false, or isn't news.
 func (c *ReportCommand) apply(_ *Machine, tx Tx) (Applied, error) {
-	isKnown, err := State{tx}.AtLeast(LevelReports)
+	isKnown, err := State{tx}.AtLeast(levelReports)
 	if err != nil || !isKnown {
 		return Applied{}, err
 	}

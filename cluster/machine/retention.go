@@ -123,7 +123,7 @@ type Prune struct {
 	Position int64        `cbor:"2,keyasint"`
 	Last     account.Time `cbor:"3,keyasint"`
 
-	// Proof has the last entry. From LevelKeepers on, no proposal is opened without it.
+	// Proof has the last entry. From levelKeepers on, no proposal is opened without it.
 	Proof *EntryProof `cbor:"4,keyasint,omitempty"`
 	// Keeper names a keeper that has signed for the entries. If it is empty, an Archive must have them.
 	Keeper string `cbor:"5,keyasint,omitempty"`
@@ -135,7 +135,7 @@ func (p *Prune) lacksProof(state State) (bool, error) {
 	if p == nil {
 		return false, nil
 	}
-	needsProof, errLevel := state.AtLeast(LevelKeepers)
+	needsProof, errLevel := state.AtLeast(levelKeepers)
 	retention, errTree := state.TreeRetention(p.Tree)
 	return needsProof && !retention.isAgeProved(p), errors.Join(errLevel, errTree)
 }

@@ -11,9 +11,9 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// LevelKeepers is the feature level from which keepers sign for copies of the log, and old entries can be deleted
+// levelKeepers is the feature level from which keepers sign for copies of the log, and old entries can be deleted
 // automatically.
-const LevelKeepers = 7
+const levelKeepers = 7
 
 const (
 	levelStopCoversPrunes       = 8 // StopDeleting ends open proposals to prune, and later ones name it
@@ -154,7 +154,7 @@ func (q *StartDeleting) decide(tx Tx, _ account.Time) (decision, error) {
 		operation: "start-log-deletion",
 		detail:    fmt.Sprintf("after %d days; %s", q.KeepDays, strings.Join(q.KeeperLines(), "; ")),
 	}, outcome: account.RefusedByPolicy}
-	isKnown, errLevel := State{tx}.AtLeast(LevelKeepers)
+	isKnown, errLevel := State{tx}.AtLeast(levelKeepers)
 	epoch, errEpoch := State{tx}.Epoch()
 	if err := errors.Join(errLevel, errEpoch); err != nil || !isKnown {
 		return result, err

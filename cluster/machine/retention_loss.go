@@ -74,7 +74,7 @@ func (q *KeepCopiesFrom) decide(tx Tx, now account.Time) (decision, error) {
 	result := decision{entryDraft: entryDraft{
 		operation: "keep-log-copies-from", detail: fmt.Sprintf("%s; keepers: %s", formatDay(q.Day), q.describeKeepers()),
 	}, outcome: account.RefusedByPolicy}
-	isKnown, errLevel := State{tx}.AtLeast(LevelCopyReports)
+	isKnown, errLevel := State{tx}.AtLeast(levelCopyReports)
 	deletion, _, errDeletion := State{tx}.Deletion()
 	logTime, errTime := State{tx}.EntryTime(now)
 	if err := errors.Join(errLevel, errDeletion, errTime); err != nil || !isKnown || q.IsTooLate(logTime) {

@@ -9,8 +9,8 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// LevelCopyReports is the feature level from which keepers report on their whole copies of the log.
-const LevelCopyReports = 8
+// levelCopyReports is the feature level from which keepers report on their whole copies of the log.
+const levelCopyReports = 8
 
 // CopyState is a verdict on a keeper's copy of the log. It is empty if the keeper has never reported.
 type CopyState string
@@ -117,7 +117,7 @@ func (s State) CheckCopyReport(report *CopyReport, now account.Time) (refusal, e
 func (r *CopyReport) decide(tx Tx, now account.Time) (decision, error) {
 	result := decision{entryDraft: entryDraft{operation: "report-log-copy"}, outcome: account.RefusedByPolicy}
 	state := State{tx}
-	isKnown, errLevel := state.AtLeast(LevelCopyReports)
+	isKnown, errLevel := state.AtLeast(levelCopyReports)
 	refusal, errCheck := state.CheckCopyReport(r, now)
 	if err := errors.Join(errLevel, errCheck); err != nil || !isKnown || refusal != nil {
 		return result, err

@@ -35,8 +35,8 @@ type Roster struct {
 // MaxOperators bounds a roster.
 const MaxOperators = 9
 
-// LevelTwoOfTwo is the feature level from which a change may leave two operators who must both approve.
-const LevelTwoOfTwo = 7
+// levelTwoOfTwo is the feature level from which a change may leave two operators who must both approve.
+const levelTwoOfTwo = 7
 
 // NoSpareWarning is the warning for a cluster that has only two operators left, who must both approve.
 const NoSpareWarning = "both operators must approve, so one lost key ends all changes and restores for good"
@@ -206,7 +206,7 @@ func (q *SetRoster) decide(tx Tx, now account.Time) (decision, error) {
 	}
 
 	validate := q.Roster.Validate
-	allowsTwo, err := State{tx}.AtLeast(LevelTwoOfTwo)
+	allowsTwo, err := State{tx}.AtLeast(levelTwoOfTwo)
 	if allowsTwo && q.WarnsOfNoSpare {
 		validate = q.Roster.ValidateInUse
 	}

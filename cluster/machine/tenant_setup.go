@@ -19,18 +19,18 @@ type SetUpTenant struct {
 	Frontend *Webhook        `cbor:"3,keyasint,omitempty"` // the webhook for the front-end; nil: it stays
 	Clients  []AdmitClient   `cbor:"4,keyasint,omitempty"`
 
-	// From LevelWholeSetup on:
+	// From levelWholeSetup on:
 	Gateway  *Webhook      `cbor:"135,keyasint,omitempty"` // the webhook for text messages; nil: it stays
 	Auditors []AdmitClient `cbor:"136,keyasint,omitempty"` // they read the log of all tenants
 }
 
-// LevelWholeSetup is the feature level from which a SetUpTenant can have auditors and the gateway's webhook.
-const LevelWholeSetup = 6
+// levelWholeSetup is the feature level from which a SetUpTenant can have auditors and the gateway's webhook.
+const levelWholeSetup = 6
 
-// NeededLevel is the feature level from which all nodes know the act's parts.
-func (q *SetUpTenant) NeededLevel() uint32 {
+// neededLevel is the feature level from which all nodes know the act's parts.
+func (q *SetUpTenant) neededLevel() uint32 {
 	if q.Gateway != nil || len(q.Auditors) > 0 {
-		return LevelWholeSetup
+		return levelWholeSetup
 	}
 	return levelSetUpTenant
 }
@@ -151,7 +151,7 @@ func (q *SetUpTenant) decide(tx Tx, now account.Time) (decision, error) {
 	result := decision{
 		entryDraft: entryDraft{operation: opSetUpTenant, subject: q.Tenant}, outcome: account.RefusedByPolicy,
 	}
-	if known, err := (State{tx}).AtLeast(q.NeededLevel()); err != nil || !known || q.check("") != nil {
+	if known, err := (State{tx}).AtLeast(q.neededLevel()); err != nil || !known || q.check("") != nil {
 		return result, err
 	}
 	var writes []func()

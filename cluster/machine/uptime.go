@@ -9,8 +9,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// LevelTimestamps is the feature level from which the leader commits a Timestamp each minute.
-const LevelTimestamps = 8
+// levelTimestamps is the feature level from which the leader commits a Timestamp each minute.
+const levelTimestamps = 8
 
 const (
 	// MaxUptimeAfterRestore is how long a cluster can run, in total, before a restore loses the power to stop it.
@@ -184,7 +184,7 @@ type Timestamp struct {
 
 func (q *Timestamp) apply(tx Tx, cmd *LogCommand, _ Cluster) (Applied, error) {
 	state := State{tx}
-	if isKnown, err := state.AtLeast(LevelTimestamps); err != nil || !isKnown {
+	if isKnown, err := state.AtLeast(levelTimestamps); err != nil || !isKnown {
 		return Applied{}, err
 	}
 	uptime, err := state.Uptime()

@@ -162,7 +162,7 @@ func (q *RotateKey) decide(tx Tx, _ account.Time) (decision, error) {
 	if was, err := (State{tx}).Safe(); err != nil || !bytes.Equal(was, q.Was) {
 		return result, err
 	}
-	if holds, err := (State{tx}).AtLeast(LevelModuleLabels); err != nil || holds && q.CheckNewSafe() != nil {
+	if holds, err := (State{tx}).AtLeast(levelModuleLabels); err != nil || holds && q.CheckNewSafe() != nil {
 		result.outcome = account.RefusedByPolicy
 		return result, err
 	}
