@@ -16,7 +16,6 @@
 //	status.go       Status and Health
 //	diskspace_*.go  the free space of a disk
 //	restart.go      rolling restarts: nodes take turns
-//	compat.go       what only a cluster with nodes of an earlier release needs
 //
 // Commands and reads:
 //

@@ -76,21 +76,21 @@ func (n *Node) skipBelowFloor(run func(context.Context) error) func(context.Cont
 // NeedLevel returns ErrLevel while the cluster's feature level is lower. Ask before you propose a command of a level
 // above the floor. It asks the other nodes only if this one, which may be behind, would refuse.
 func (n *Node) NeedLevel(ctx context.Context, level uint32) error {
-	if n.AtLevel(level) {
+	if n.hasReachedLevel(level) {
 		return nil
 	}
 
 	if err := n.Sync(ctx); err != nil {
 		return err
 	}
-	if !n.AtLevel(level) {
+	if !n.hasReachedLevel(level) {
 		return ErrLevel
 	}
 	return nil
 }
 
-// AtLevel reports whether this node knows that the cluster has reached a feature level.
-func (n *Node) AtLevel(level uint32) bool {
+// hasReachedLevel reports whether this node knows that the cluster has reached a feature level.
+func (n *Node) hasReachedLevel(level uint32) bool {
 	reached, err := n.newestState().Level()
 	return err == nil && reached.Number >= level
 }

@@ -29,6 +29,18 @@ func TestNodeBelowTheFloorProposesOnlyTheRaise(t *testing.T) {
 	}
 }
 
+func TestNodeAtTheFloorServesAndRefusesOnlyWhatNeedsTheNewestLevel(t *testing.T) {
+	t.Parallel()
+	n, _ := nodetest.NewAtEarlierLevel(t)
+
+	if err := n.Usable(); err != nil {
+		t.Errorf("it doesn't serve: %v", err)
+	}
+	if err := n.NeedLevel(t.Context(), machine.Known); !errors.Is(err, node.ErrLevel) {
+		t.Errorf("got %v, want ErrLevel", err)
+	}
+}
+
 // anotherLeader reports that another node leads, which never proposes anything.
 type anotherLeader struct{ node.Members }
 

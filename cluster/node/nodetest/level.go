@@ -1,7 +1,6 @@
 package nodetest
 
 import (
-	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -14,31 +13,26 @@ import (
 // NewAtEarlierLevel is New for a cluster that stays at the last release's feature level, until raiseLevel is called.
 func NewAtEarlierLevel(t testing.TB, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
-	return newHeldAtLevel(t, machine.Floor, options)
+	return newHeldBack(t, machine.Floor, options)
 }
 
 // NewBelowFloor is New for a cluster whose feature level is too low for the node to serve, until raiseLevel is called.
 func NewBelowFloor(t testing.TB, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
-	return newHeldAtLevel(t, machine.Floor-1, options)
+	return newHeldBack(t, machine.Floor-1, options)
 }
 
-// newHeldAtLevel is New for a cluster that stays at a feature level, until raiseLevel raises it to the newest one.
-func newHeldAtLevel(t testing.TB, level uint32, options []func(*node.Config)) (n *Node, raiseLevel func()) {
+// newHeldBack is New for a cluster that stays at a feature level, until raiseLevel raises it to the newest one.
+func newHeldBack(t testing.TB, level uint32, options []func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
 	members := &olderMembers{level: level}
-	n = newAtLevel(t, level, append(options, func(c *node.Config) {
+	n = newNode(t, level, append(options, func(c *node.Config) {
 		members.Members, c.Members = c.Members, members
 	}))
 	return n, func() {
 		t.Helper()
 		members.isUpgraded.Store(true)
-		Eventually(t, func() error {
-			if !n.AtLevel(machine.Known) {
-				return errors.New("the feature level hasn't risen")
-			}
-			return nil
-		})
+		Eventually(t, func() error { return n.NeedLevel(t.Context(), machine.Known) })
 	}
 }
 

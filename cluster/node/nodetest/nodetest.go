@@ -49,13 +49,13 @@ func SkipIfShort(t testing.TB) {
 // New starts a node that ends with its test. Under `go test -short`, it skips the test.
 func New(t testing.TB, options ...func(*node.Config)) *Node {
 	t.Helper()
-	return newAtLevel(t, machine.Known, options)
+	return newNode(t, machine.Known, options)
 }
 
-func newAtLevel(t testing.TB, level uint32, options []func(*node.Config)) *Node {
+func newNode(t testing.TB, level uint32, options []func(*node.Config)) *Node {
 	t.Helper()
 	SkipIfShort(t)
-	n, stop, err := startAtLevel(t.Context(), t.TempDir(), level, options)
+	n, stop, err := startNode(t.Context(), t.TempDir(), level, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,10 +70,10 @@ func newAtLevel(t testing.TB, level uint32, options []func(*node.Config)) *Node 
 // Start creates a cluster of one node in a folder and waits until it is ready. The options change the configuration before
 // the node is made. Tests must run under softhsm.Run.
 func Start(ctx context.Context, dir string, options ...func(*node.Config)) (*Node, func() error, error) {
-	return startAtLevel(ctx, dir, machine.Known, options)
+	return startNode(ctx, dir, machine.Known, options)
 }
 
-func startAtLevel(ctx context.Context, dir string, level uint32, options []func(*node.Config)) (*Node, func() error, error) {
+func startNode(ctx context.Context, dir string, level uint32, options []func(*node.Config)) (*Node, func() error, error) {
 	pool, err := startPool(ctx)
 	if err != nil {
 		return nil, nil, err
