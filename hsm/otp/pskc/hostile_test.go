@@ -199,7 +199,7 @@ func TestRefusedFiles(t *testing.T) {
 		"an external entity":         external + change(body, "S1", "&xxe;"),
 		"an entity of HTML":          change(good, "S1", "&nbsp;"),
 		"a style sheet":              change(good, "<KeyContainer", `<?xml-stylesheet href="http://x/"?><KeyContainer`),
-		"another encoding":           change(good, `<?xml version="1.0"?>`, `<?xml version="1.0" encoding="EBCDIC-CP-US"?>`),
+		"another encoding":           change(good, `<?xml version="1.0"?>`, `<?xml version="1.0" encoding="Shift_JIS"?>`),
 		"a NUL":                      change(good, "S1", "\x00"),
 		"cut off":                    good[:len(good)-30],
 		"not closed":                 strings.TrimSuffix(good, "</KeyContainer>"),

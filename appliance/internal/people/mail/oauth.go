@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rsa"
@@ -10,6 +11,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -38,6 +40,8 @@ const (
 	microsoftScope = "https://outlook.office365.com/.default"
 	googleScope    = "https://mail.google.com/"
 
+	// maxTokenAnswer is how much of an endpoint's answer is read, in bytes.
+	maxTokenAnswer = 1 << 20
 	// maxTokenLife bounds how long a token is used, whatever its endpoint says.
 	maxTokenLife = 24 * time.Hour
 	// tokenMargin is the time before its expiry from which a token is no longer used.
@@ -129,17 +133,29 @@ func (t *tokenSource) requestToken(ctx context.Context, transport http.RoundTrip
 	return application.Token(ctx)
 }
 
-// tokenTransport carries one request for a token. It adds what package jwt loses: the context, with its timeout, and
-// the value of the error.
+// tokenTransport carries one request for a token. It adds what the library loses: the context, with its timeout, and
+// the value of a network error, also of one in the middle of the answer.
 type tokenTransport struct {
 	ctx  context.Context
 	next http.RoundTripper
 	err  error
 }
 
-func (t *tokenTransport) RoundTrip(request *http.Request) (answer *http.Response, _ error) {
-	answer, t.err = t.next.RoundTrip(request.WithContext(t.ctx))
-	return answer, t.err
+func (t *tokenTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	answer, err := t.next.RoundTrip(request.WithContext(t.ctx))
+	if err != nil {
+		t.err = err
+		return nil, err
+	}
+	defer answer.Body.Close()
+
+	body, err := io.ReadAll(io.LimitReader(answer.Body, maxTokenAnswer))
+	if err != nil {
+		t.err = err
+		return nil, err
+	}
+	answer.Body = io.NopCloser(bytes.NewReader(body))
+	return answer, nil
 }
 
 // explainRefusal replaces the library's error, which quotes the whole answer: RFC 6749, Section 5.2.

@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -178,6 +179,19 @@ func TestTokenRequestEndsWithItsContext(t *testing.T) {
 		}()
 		if _, err := source.tokenFor(ctx, "2fa@acme.example"); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v, want %v", err, context.Canceled)
+		}
+	})
+}
+
+func TestTokenAnswerThatIsCutOffIsNoRefusal(t *testing.T) {
+	cutOff := func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "100")
+		fmt.Fprint(w, `{"acc`)
+	}
+	forEachGrant(t, cutOff, func(t *testing.T, source *tokenSource) {
+		_, err := source.tokenFor(t.Context(), "2fa@acme.example")
+		if !errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, errRefused) {
+			t.Errorf("got %v, want %v", err, io.ErrUnexpectedEOF)
 		}
 	})
 }
