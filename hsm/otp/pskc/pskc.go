@@ -102,7 +102,7 @@ func Read(r io.Reader, o Options) iter.Seq2[otp.Record, error] {
 			return
 		}
 		defer clear(content)
-		document := decodeDocument(content)
+		document := replaceInvalidBytes(content)
 		defer clear(document)
 
 		f := &containerReader{x: newXMLReader(document), o: o}

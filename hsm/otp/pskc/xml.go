@@ -5,13 +5,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
-	"regexp"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
 )
 
 // The namespaces of RFC 6030, Section 1.3. Elements of others are extensions.
@@ -40,38 +34,22 @@ type xmlReader struct {
 	text     int // bytes left of it
 }
 
-// encodingDeclaration matches the start of a document that names its encoding.
-var encodingDeclaration = regexp.MustCompile(`^\s*<\?xml\s[^>]*encoding=["']([^"']+)["']`)
+// replaceInvalidBytes returns a document in which U+FFFD stands for what isn't UTF-8. Package xml would refuse such a
+// byte even in an element that isn't read. parseKeyPackage refuses a name with U+FFFD, and no other value can be parsed
+// with one. A declared encoding isn't applied, because tools that convert a file often leave its declaration.
+func replaceInvalidBytes(content []byte) []byte { return bytes.ToValidUTF8(content, []byte("\uFFFD")) }
 
-// unicodeOrASCII matches the names of the encodings that need no conversion after text.Load.
-var unicodeOrASCII = regexp.MustCompile(`(?i)^(utf-?8|utf-16(le|be)?|(us-)?ascii)$`)
-
-// decodeDocument returns a document in valid UTF-8. One that isn't yet is converted from the encoding that it declares.
-// Each byte that is still invalid becomes U+FFFD, because package xml would refuse it even in an element that isn't
-// read. parseKeyPackage refuses a name with U+FFFD, and no other value can be parsed with one.
-func decodeDocument(content []byte) []byte {
-	if utf8.Valid(content) {
-		return content
-	}
-
-	var declared encoding.Encoding = unicode.UTF8
-	if match := encodingDeclaration.FindSubmatch(content); match != nil && !unicodeOrASCII.Match(match[1]) {
-		if known, err := htmlindex.Get(string(match[1])); err == nil { // newXMLReader refuses the others
-			declared = known
-		}
-	}
-	document, _ := declared.NewDecoder().Bytes(content) // a decoder replaces what it can't read, and never fails
-	return document
-}
-
-// newXMLReader returns a reader for what decodeDocument has returned.
+// newXMLReader returns a reader for what replaceInvalidBytes has returned.
 func newXMLReader(content []byte) *xmlReader {
 	in := &limitedReader{Reader: bytes.NewReader(content)}
 	d := xml.NewDecoder(in)
 	d.Entity = nil // XML's own five and numbers alone
 	d.CharsetReader = func(name string, r io.Reader) (io.Reader, error) {
-		_, err := htmlindex.Get(name)
-		return r, err
+		switch strings.ToLower(name) {
+		case "utf8", "utf-16", "utf-16le", "utf-16be", "us-ascii", "ascii", "iso-8859-1", "latin1", "windows-1252":
+			return r, nil
+		}
+		return nil, errors.New("the XML file is not UTF-8")
 	}
 	return &xmlReader{d: d, in: in}
 }

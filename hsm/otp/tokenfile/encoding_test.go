@@ -67,6 +67,7 @@ func TestUsedValueInAnotherEncodingIsRefused(t *testing.T) {
 			formatPSKC("", value, "A"),
 			formatPSKC(`<?xml version="1.0" encoding="UTF-8"?>`, value, "A"),
 			formatPSKC(`<?xml version="1.0" encoding="us-ascii"?>`, value, "A"),
+			formatPSKC(`<?xml version="1.0" encoding="ISO-8859-1"?>`, value, "A"),
 		} {
 			got := readOne(t, file)
 			if got.Line != 2 || !strings.Contains(got.Err, "not valid UTF-8; save the file as UTF-8") {
@@ -96,18 +97,20 @@ func TestUnusedValueMayBeInAnyEncoding(t *testing.T) {
 	}
 }
 
-func TestPSKCIsReadInTheEncodingThatItDeclares(t *testing.T) {
-	for _, c := range []struct{ encoding, owner, want string }{
-		{"windows-1250", inCodePages[0], "Łódź"},
-		{"Windows-1251", inCodePages[1], "Иван"},
-		{"ISO-8859-1", "j\xfcrgen", "jürgen"},
-		{"ISO-8859-1", "jürgen", "jürgen"}, // an editor has saved it again, as UTF-8
-		{"utf-16", "jürgen", "jürgen"},
-	} {
-		file := formatPSKC(fmt.Sprintf(`<?xml version="1.0" encoding="%s"?>`, c.encoding), c.owner, "A")
-		if got := readOne(t, file); got.Owner != c.want {
-			t.Errorf("%s: %+v", c.encoding, got)
+func TestPSKCThatWasSavedAgainAsUTF8IsRead(t *testing.T) {
+	for _, declared := range []string{"ISO-8859-1", "utf-16"} {
+		file := formatPSKC(fmt.Sprintf(`<?xml version="1.0" encoding="%s"?>`, declared), "jürgen", "\xa9 Vendor")
+		if got := readOne(t, file); got.Owner != "jürgen" {
+			t.Errorf("%s: %+v", declared, got)
 		}
+	}
+}
+
+func TestPSKCInAnotherCodePageIsRefused(t *testing.T) {
+	file := formatPSKC(`<?xml version="1.0" encoding="windows-1250"?>`, "P\xd3\xa3TORAK", "A") // by chance valid UTF-8
+	got, err := readAll(Read(PSKC, strings.NewReader(file), Options{}))
+	if err == nil || !strings.Contains(err.Error(), "UTF-8") {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
