@@ -9,11 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func isTerminalFile(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
-	return err == nil
-}
-
 func hideInput(f *os.File) (restore func(), err error) {
 	fd := int(f.Fd())
 	before, err := unix.IoctlGetTermios(fd, getTermios)

@@ -15,11 +15,6 @@ func init() {
 	}
 }
 
-func isTerminalFile(f *os.File) bool {
-	var mode uint32
-	return windows.GetConsoleMode(windows.Handle(f.Fd()), &mode) == nil
-}
-
 func hideInput(f *os.File) (restore func(), err error) {
 	console := windows.Handle(f.Fd())
 	var before uint32

@@ -59,18 +59,27 @@ func TestSecretIsHiddenFromItsPromptOn(t *testing.T) {
 		if isEchoOn(t, terminal) {
 			t.Error("the echo is on at the prompt")
 		}
-		fmt.Fprint(keyboard, " 12\t\xfc4\r")
+		fmt.Fprint(keyboard, " 12\t\xfc4ö\b\r")
 	})}
 
 	pin, err := tty.Secret("PIN")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := string(pin.Reveal()); got != " 12\t\xfc4" {
+	if got := string(pin.Reveal()); got != " 12\t\xfc4ö\b" {
 		t.Errorf("got %q", got)
 	}
 	if !isEchoOn(t, terminal) {
 		t.Error("the echo stays off")
+	}
+}
+
+func TestEndOfInputCancelsASecretPrompt(t *testing.T) {
+	keyboard, terminal := openPseudoTerminal(t)
+	tty := &Terminal{In: terminal, Err: onPrompt(func() { fmt.Fprint(keyboard, "\x04") })}
+
+	if _, err := tty.Secret("PIN"); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }
 

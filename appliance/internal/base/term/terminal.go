@@ -28,8 +28,6 @@ type Terminal struct {
 	Yes      bool // don't ask before something that can't be undone
 
 	Interrupted <-chan struct{} // closed by Ctrl-C
-
-	utf16Mark string // with which stdin has begun, if any; its later lines have none
 }
 
 // Format is the value of --output.

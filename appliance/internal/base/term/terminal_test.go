@@ -59,9 +59,9 @@ func TestDangerNeedsYesWhereNobodyCanBeAsked(t *testing.T) {
 	}
 }
 
-func TestAnswerDecodesEachLineOfAFileFromWindows(t *testing.T) {
+func TestAnswerDecodesEachLineByItsOwnMark(t *testing.T) {
 	for _, file := range []string{
-		"\ufeff12\r\n34\r\n", "\xff\xfe1\x002\x00\r\x00\n\x003\x004\x00\r\x00\n\x00", "\xfe\xff\x001\x002\x00\n\x003\x004",
+		"\ufeff12\r\n34\r\n", "\xff\xfe1\x002\x00\r\x00\n\x0034\r\n", "12\n\xfe\xff\x003\x004",
 	} {
 		tty := &Terminal{In: strings.NewReader(file)}
 		for _, want := range []string{"12", "34", ""} {
