@@ -285,8 +285,8 @@ func (n *Node) CommitCluster(ctx context.Context, cmd machine.Command) (int64, e
 	return result.Entry, Refusal(result.Outcome)
 }
 
-// proposeEncoded commits a command. All commands of a node go through here, but for the one that raises the feature
-// level. So none is decided by the rules of a level below the floor.
+// proposeEncoded commits a command. All commands of a node go through here, but for raising the feature level
+// and signing a checkpoint. So no other is decided by the rules of a level below the floor.
 func (n *Node) proposeEncoded(ctx context.Context, command []byte) (cluster.Result, error) {
 	if err := n.CheckFloor(); err != nil {
 		return cluster.Result{}, err

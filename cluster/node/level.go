@@ -37,7 +37,7 @@ func (e FloorError) Error() string {
 func (FloorError) Unwrap() error { return ErrUnavailable }
 
 // CheckFloor returns a FloorError while this node's state is below machine.Floor. Until then, the node votes, applies
-// commands and raises the level, but it serves no request and proposes nothing else.
+// commands, signs checkpoints and raises the level, but it serves no request and proposes nothing else.
 func (n *Node) CheckFloor() error {
 	if n.level.hasReachedFloor.Load() {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"strongroom.internal/cluster/node/nodetest"
 )
 
-func TestNodeBelowTheFloorProposesOnlyTheRaise(t *testing.T) {
+func TestNodeBelowTheFloorChangesNothingUntilTheLevelRises(t *testing.T) {
 	t.Parallel()
 	n, raiseLevel := nodetest.NewBelowFloor(t)
 	sizeBefore := n.Members.Status().LogSize

@@ -57,14 +57,13 @@ var ErrRolledBack = errors.New("this node's state is not the one that the node h
 // asks for more when there is news. It tries again what fails; only a state that was rolled back is an error.
 func (n *Node) runLogSigning(ctx context.Context) error {
 	tick := time.Tick(checkpointEvery)
-	signCheckpoint := n.skipBelowFloor(n.signPendingCheckpoint)
 	proposeCheckpoint := n.skipBelowFloor(n.proposeCheckpointAsLeader)
 
 	var trouble errorLogger
 	for {
 		const task = "signing the audit log"
 		end := n.WatchTask(task, stallLimit)
-		err := signCheckpoint(ctx)
+		err := n.signPendingCheckpoint(ctx)
 		if errors.Is(err, ErrRolledBack) {
 			end()
 			return err
@@ -118,10 +117,14 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 	}
 	n.checkpointSigningTook = time.Since(began)
 	failpoint.Hit("log-signed")
-	if err = n.proposeLogCommand(ctx, machine.LogCommand{Sign: sign}); err == nil {
-		failpoint.Hit("log-voted")
+
+	// A node signs below the floor too. The old nodes that still serve need a majority for their receipts.
+	vote := machine.LogCommand{Time: n.Time(), Node: n.NodeID, Sign: sign}
+	if _, err := n.Engine.Propose(ctx, vote.Encode()); err != nil {
+		return translateEngineError(err)
 	}
-	return err
+	failpoint.Hit("log-voted")
+	return nil
 }
 
 // signMarkedState signs the state that the engine has marked, if there is one: other nodes take no state without the signatures

@@ -158,6 +158,10 @@ func TestInteropOlderClusterServesWhileNodesWaitForTheFloor(t *testing.T) {
 		return nil
 	})
 
+	// A sign-in with a passkey needs a receipt, and so the signatures of a majority.
+	c.expectSignIn(t)
+	c.r.Signed(t, 2, c.r.Head(t))
+
 	c.restartWithThisRelease(t, lastOld)
 	for _, node := range c.r.Chassis {
 		rig.Check(t, node.AwaitReady(rig.Deadline(t, rig.Patience)))
