@@ -110,7 +110,10 @@ func (w *RowWatcher) expectDeskRow(shown string, r audit.SignInRow, used naming.
 	}
 
 	isUse := r.Result == audit.SignInAdmitted && !r.IsSingleSignOn && used.ID != ""
-	if isUse && used.UsedAt.UnixMilli() < r.Entry.Time {
+
+	// The log's times never run backwards. So if a later command is committed first, the entry has that one's time.
+	const overtakingTime = TOTPPeriod / 2
+	if isUse && used.UsedAt.Add(overtakingTime).UnixMilli() < r.Entry.Time {
 		w.T.Errorf("after %q, the credential's last use is %v", shown, used.UsedAt)
 	}
 }
