@@ -52,9 +52,13 @@ jobs:
       - uses: actions/setup-go@v6
         id: go
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
+
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26.x
 
       # Stages compile with different flags, so each has its own cache. .ci/run takes no test result from it.
       # A cache is never overwritten, so each commit saves a new one, and begins with the newest.

@@ -97,7 +97,6 @@ func TestRightCodeThatWaitsIsChargedOnlyAsAGuessAtAnotherCredential(t *testing.T
 
 	w.want(Done, w.send("push", "p"))
 	try("one of two sent codes", RefusedByRule, w.enter("push", w.live("push", "device/new")), 3)
-
 }
 
 func TestAppPasswordWaitsOnlyWhereARulePrefersAFactor(t *testing.T) {
@@ -135,7 +134,6 @@ func TestHopelessCodeIsFreeOnlyIfNothingWasCompared(t *testing.T) {
 	if w.want(RefusedByRule, underRule(w.verify())); w.state.Failures != 1 {
 		t.Error("a comparison is free")
 	}
-
 }
 
 func TestCodeAfterAPasswordGivesNoKeyAStepUp(t *testing.T) {

@@ -3,13 +3,12 @@ package server
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"html/template"
 	"os"
 	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"strongroom.internal/api/wire"
 )

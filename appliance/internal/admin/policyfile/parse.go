@@ -2,10 +2,9 @@ package policyfile
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"reflect"
@@ -13,8 +14,6 @@ import (
 	"text/tabwriter"
 	"time"
 	"unicode"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/exit"
