@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 	"strongroom.internal/api/wire"
 )
 

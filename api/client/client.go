@@ -29,7 +29,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 	"strongroom.internal/api/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/internal/limit"
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
+	"strongroom.internal/api/quota"
 )
 
 const (
@@ -45,7 +45,7 @@ type answerCache struct {
 	mu    sync.Mutex
 	seen  map[requestID]*cachedAnswer
 	order []*cachedAnswer // oldest first; some are no longer in seen
-	room  limit.Quota     // in order, by network
+	room  quota.Quota     // in order, by network
 }
 
 // cachedAnswer is a request and its answer, which is nil until there is one.
@@ -68,7 +68,7 @@ func (a *cachedAnswer) isTooLate(now time.Time) bool {
 }
 
 func newAnswerCache() *answerCache {
-	return &answerCache{seen: map[requestID]*cachedAnswer{}, room: limit.Quota{Max: 2 * maxRecent}}
+	return &answerCache{seen: map[requestID]*cachedAnswer{}, room: quota.Quota{Max: 2 * maxRecent}}
 }
 
 // lookUp returns the answer to a known request. It is nil while the request is being decided, and while it is too

@@ -15,7 +15,7 @@ import (
 	layeh "layeh.com/radius"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 )
 
 // askTimeout bounds one question to the directory. patience.RADIUS bounds the whole request.

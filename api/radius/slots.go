@@ -5,7 +5,7 @@ import (
 
 	layeh "layeh.com/radius"
 
-	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/quota"
 )
 
 // maxInFlight is the number of requests of one gateway that are worked on at once. More are dropped, and the gateway
@@ -14,16 +14,16 @@ const maxInFlight = 256
 
 // gatewaySlots bounds the requests under way, so that a noisy gateway leaves room for the others. It divides them first
 // among the configured networks, and then among a network's addresses. So invented addresses gain a sender nothing
-// against other networks. Each limit.Quota gives one party half of what is free.
+// against other networks. Each quota.Quota gives one party half of what is free.
 type gatewaySlots struct {
-	networks  limit.Quota
-	addresses map[netip.Prefix]*limit.Quota // read only
+	networks  quota.Quota
+	addresses map[netip.Prefix]*quota.Quota // read only
 }
 
 func newGatewaySlots(clients []Client) *gatewaySlots {
-	s := &gatewaySlots{networks: limit.Quota{Max: 4 * maxInFlight}, addresses: map[netip.Prefix]*limit.Quota{}}
+	s := &gatewaySlots{networks: quota.Quota{Max: 4 * maxInFlight}, addresses: map[netip.Prefix]*quota.Quota{}}
 	for _, c := range clients {
-		s.addresses[c.Network] = &limit.Quota{Max: 2 * maxInFlight}
+		s.addresses[c.Network] = &quota.Quota{Max: 2 * maxInFlight}
 	}
 	return s
 }

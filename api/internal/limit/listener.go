@@ -1,3 +1,4 @@
+// Package limit bounds the connections of the API's port, so that no tenant and no stranger can keep others out.
 package limit
 
 import (
@@ -7,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"strongroom.internal/api/quota"
 )
 
 // Listener bounds the connections of the API's port. Each one is a stranger's until a request on it shows a key that the
@@ -16,7 +19,7 @@ import (
 type Listener struct {
 	net.Listener
 	bounds  Connections
-	clients Quota // connections of clients that the cluster knows
+	clients quota.Quota // connections of clients that the cluster knows
 
 	mu        sync.Mutex           // guards what follows
 	strangers []*Conn              // in the order in which they came
@@ -32,7 +35,12 @@ type Connections struct {
 
 // NewListener bounds the connections that inner accepts. Each of them is a *Conn.
 func NewListener(inner net.Listener, bounds Connections) *Listener {
-	return &Listener{Listener: inner, bounds: bounds, clients: Quota{Max: bounds.Clients}, bySource: map[netip.Prefix]int{}}
+	return &Listener{
+		Listener: inner,
+		bounds:   bounds,
+		clients:  quota.Quota{Max: bounds.Clients},
+		bySource: map[netip.Prefix]int{},
+	}
 }
 
 // Count returns how many connections are open.

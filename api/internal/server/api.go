@@ -14,7 +14,7 @@ import (
 
 	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/internal/health"
-	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/quota"
 	"strongroom.internal/cluster/memo"
 	"strongroom.internal/cluster/node"
 )
@@ -45,8 +45,8 @@ type API struct {
 	health         *health.Monitor
 	mux            *http.ServeMux
 	publicInFlight atomic.Int64
-	logStreamQuota limit.Quota     // streams of the log
-	backupQuota    limit.Quota     // backups that are being made
+	logStreamQuota quota.Quota     // streams of the log
+	backupQuota    quota.Quota     // backups that are being made
 	activityTurn   chan struct{}   // holds a value while a request counts entries of the log
 	heartbeat      time.Duration   // of streams
 	writeTimeout   time.Duration   // for a client that doesn't read its stream
@@ -54,12 +54,12 @@ type API struct {
 	beginShutdown  context.CancelFunc
 	caughtUp       atomic.Bool // the state has been up to date once since the node started
 
-	bodyQuota       limit.Quota // requests whose body is on its way
-	anonymousQuota  limit.Quota // requests of routes that need no certificate
-	longPollQuota   limit.Quota // requests that wait for something to happen
-	subscriberQuota limit.Quota // long polls for each account, and streams of notices for each tenant
-	requestQuota    limit.Quota // all other requests
-	delayQuota      limit.Quota // answers to suspected guesses that are being delayed
+	bodyQuota       quota.Quota // requests whose body is on its way
+	anonymousQuota  quota.Quota // requests of routes that need no certificate
+	longPollQuota   quota.Quota // requests that wait for something to happen
+	subscriberQuota quota.Quota // long polls for each account, and streams of notices for each tenant
+	requestQuota    quota.Quota // all other requests
+	delayQuota      quota.Quota // answers to suspected guesses that are being delayed
 	guesses         attempt.GuessCounter
 	auditorLimit    auditorRateLimit
 	exportLimit     auditorRateLimit // separate from auditorLimit, so that exports can't block a renewal
@@ -77,14 +77,14 @@ func New(c Config, specifications Specifications) (*API, error) {
 	a := &API{
 		node: c.Node, trustDomain: c.TrustDomain, approvalKey: c.ApprovalKey, image: c.Image, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
 		heartbeat: streamHeartbeat, writeTimeout: streamWriteTimeout, specifications: specifications,
-		bodyQuota:       limit.Quota{Max: maxReceiving},
-		anonymousQuota:  limit.Quota{Max: maxAnonymousRequests},
-		longPollQuota:   limit.Quota{Max: maxLongPolls},
-		subscriberQuota: limit.Quota{Max: 2 * maxLongPolls, MaxPerParty: maxSubscribers},
-		requestQuota:    limit.Quota{Max: cmp.Or(c.MaxInFlight, maxInFlight)},
-		delayQuota:      limit.Quota{Max: maxPaused},
-		logStreamQuota:  limit.Quota{Max: maxLogStreams},
-		backupQuota:     limit.Quota{Max: maxBackups},
+		bodyQuota:       quota.Quota{Max: maxReceiving},
+		anonymousQuota:  quota.Quota{Max: maxAnonymousRequests},
+		longPollQuota:   quota.Quota{Max: maxLongPolls},
+		subscriberQuota: quota.Quota{Max: 2 * maxLongPolls, MaxPerParty: maxSubscribers},
+		requestQuota:    quota.Quota{Max: cmp.Or(c.MaxInFlight, maxInFlight)},
+		delayQuota:      quota.Quota{Max: maxPaused},
+		logStreamQuota:  quota.Quota{Max: maxLogStreams},
+		backupQuota:     quota.Quota{Max: maxBackups},
 		activityTurn:    make(chan struct{}, 1),
 		guesses:         attempt.GuessCounter{Limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/internal/attempt"
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 	"strongroom.internal/cluster/account"
 )
 

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 )
 
 // finisher lets the check of a code go on without its caller, once the TPM has begun it. The cluster stores the result,

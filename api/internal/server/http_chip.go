@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/internal/limit"
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"

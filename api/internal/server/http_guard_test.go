@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/quota"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -120,7 +120,7 @@ func TestALoadedNodeShedsRequestsAndIsStillAlive(t *testing.T) {
 
 // Each party leaves as many slots as it has, so that two together don't take them all.
 func TestATenantDoesNotTakeTheSlotsOfOthers(t *testing.T) {
-	p := limit.Quota{Max: 8}
+	p := quota.Quota{Max: 8}
 	var all []func()
 	enter := func(party string, want bool) {
 		t.Helper()

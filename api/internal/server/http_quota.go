@@ -4,11 +4,12 @@ import (
 	"cmp"
 
 	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/quota"
 	"strongroom.internal/cluster/node"
 )
 
 // quotaFor returns the quota that an operation's requests share.
-func (a *API) quotaFor(o *operation) *limit.Quota {
+func (a *API) quotaFor(o *operation) *quota.Quota {
 	switch {
 	case o.allowed == anybody:
 		return &a.anonymousQuota

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"strongroom.internal/api/internal/patience"
+	"strongroom.internal/api/patience"
 	"strongroom.internal/api/wire"
 )
 

@@ -46,7 +46,7 @@ func TestRADIUSLeavesTimeForTheCluster(t *testing.T) {
 
 func readTypeScriptTime(t *testing.T, name string) time.Duration {
 	t.Helper()
-	source, err := os.ReadFile("../../typescript/src/nodes.ts")
+	source, err := os.ReadFile("../typescript/src/nodes.ts")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,8 @@
 // Each layer counts its waits from a request's arrival, and ends them within two thirds of its caller's limit. The last
 // third is for the work itself. Otherwise the TPM would compute answers for callers that have left, and their
 // repetitions would keep it busy. The package's test checks the sums.
+//
+// Users aren't meant to import this package.
 package patience
 
 import (

@@ -1,6 +1,8 @@
-// Package limit bounds how many requests and connections are under way, so that no tenant and no stranger can take the slots of all
-// others.
-package limit
+// Package quota shares a fixed number of slots fairly, so that no tenant and no stranger can take those of all others.
+// The API's server admits requests and connections with it, and so does the RADIUS connector.
+//
+// Users aren't meant to import this package.
+package quota
 
 import "sync"
 
