@@ -40,6 +40,17 @@ var (
 	}
 )
 
+// withClient returns the packages that the API's client links, and further ones.
+func withClient(others ...string) []string {
+	return append([]string{"api/client", "api/patience", "api/wire", "cluster/audit", "cluster/durable"}, others...)
+}
+
+// withTyped is withClient for a package that also reads codes as people type them.
+func withTyped(others ...string) []string {
+	typed := withClient("api/typed", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp")
+	return append(typed, others...)
+}
+
 // rules keep imports running one way: appliance, api, cluster, hsm.
 var rules = []rule{
 	{"hsm", aboveHSM, nil, "hardware doesn't know who uses it"},
@@ -80,7 +91,7 @@ var rules = []rule{
 	{"cluster/audit/audittest", ours, []string{"cluster/audit", "cluster/audit/export", "cluster/durable", "hsm/otp/text"}, "logs for tests are made without the appliance"},
 
 	{"api", aboveAPI, nil, "only the programs see everything"},
-	{"api/client", ours, []string{"api/client", "api/patience", "api/wire", "cluster/audit", "cluster/durable"}, "a front-end links nothing of the server"},
+	{"api/client", ours, withClient(), "a front-end links nothing of the server"},
 	{"api/device", ours, []string{"api/device", "hsm/duplicate", "hsm/message"}, "a phone links nothing of the server"},
 	{"api/internal/attempt", append([]string{"api"}, aboveAPI...), nil, "an attempt knows the node and the account, and no request or answer"},
 	{"api/internal/health", append([]string{"api"}, aboveAPI...), []string{"api/wire"}, "troubles follow from a node's state, whoever asks for them"},
@@ -88,15 +99,6 @@ var rules = []rule{
 	{"api/quota", ours, nil, "a quota doesn't know what it counts"},
 	{"api/patience", ours, nil, "clients and nodes share their time limits"},
 	{"api/place", ours, []string{"hsm/message", "cluster/account", "cluster/audit", "cluster/internal/webauthn", "hsm/otp"}, "a reader of place databases knows places and nothing else"},
-	{"api/radius", ours, []string{
-		"api/client", "api/quota", "api/patience", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate",
-		"hsm/internal/activity", "hsm/message", "hsm/otp",
-	}, "a front-end like any other: it has the client and nothing of the server"},
-	{"api/lemonldap", ours, []string{
-		"api/client", "api/patience", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate",
-		"hsm/internal/activity", "hsm/message", "hsm/otp",
-	}, "a front-end like any other"},
-	{"api/siem", ours, []string{"api/client", "api/patience", "api/wire", "cluster/audit", "cluster/durable"}, "an auditor like any other"},
 	{
 		"api/typed", ours,
 		[]string{"api/wire", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"},
@@ -110,6 +112,9 @@ var rules = []rule{
 
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},
 	{"appliance/tests", nil, nil, "rigs may use everything; they are internal, so no program can import them"},
+	{groupsFolder + "connect/radius", ours, withTyped("api/quota"), "a front-end has the client and nothing of the server"},
+	{groupsFolder + "connect/lemonldap", ours, withTyped(), "a front-end has the client and nothing of the server"},
+	{groupsFolder + "connect/siem", ours, withClient(), "an auditor has the client and nothing of the server"},
 	{
 		"appliance/cmd/strongroom-verify", ours,
 		[]string{

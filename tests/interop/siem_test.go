@@ -4,45 +4,15 @@ package interop
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
-	"strongroom.internal/api/siem"
-	"strongroom.internal/cluster/audit"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
-
-// TestNettyConfirmsABatch: Logstash's tcp input, among others, receives with Netty.
-func TestNettyConfirmsABatch(t *testing.T) {
-	dir := t.TempDir()
-	rig.Shell(t, dir, `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -keyout key.pem -out cert.pem -addext subjectAltName=IP:127.0.0.1`)
-	certificate, err := os.ReadFile(dir + "/cert.pem")
-	rig.Check(t, err)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(certificate)
-	path := "/usr/share/java/jctools-core.jar"
-	for _, part := range []string{"buffer", "codec", "common", "handler", "resolver", "transport"} {
-		path += ":/usr/share/java/netty-" + part + ".jar"
-	}
-	netty := rig.Start(t, "java", "-cp", path, "testdata/Receiver.java", dir)
-	address := "127.0.0.1:" + netty.Await(`port (\d+)\n`)
-	for size, version := range map[int]uint16{1200: tls.VersionTLS12, 1300: tls.VersionTLS13} {
-		events := make([]siem.Event, size)
-		for i := range events {
-			events[i] = siem.NewEvent("test/log/2026", &audit.Entry{Index: int64(i)})
-		}
-		if err := siem.Syslog(address, &tls.Config{RootCAs: roots, MaxVersion: version})(t.Context(), events); err != nil {
-			t.Fatalf("%s: %v", tls.VersionName(version), err)
-		}
-		netty.Await(fmt.Sprintf(`got (%d) messages`, size))
-	}
-}
 
 // TestRsyslogGetsEveryEntry uses the configuration in siem.md. First rsyslog refuses the connector. Then the leader and the
 // connector are killed, and rsyslog is restarted, while codes are verified.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/api/siem"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/appliance/internal/connect/siem"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
 )

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/connect/pam"
+	"strongroom.internal/appliance/internal/connect/radius"
 )
 
 func newPAMCommand(o *connection) *cobra.Command {

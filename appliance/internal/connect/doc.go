@@ -4,9 +4,9 @@
 // Each connector has a file with its [Connector] and its settings, and an example of its configuration:
 //
 //	agent*.go       the API without TLS, for front-ends     ./agent
-//	radius*.go      RADIUS, for VPN gateways                api/radius
-//	lemonldap.go    the second factor of LemonLDAP::NG      api/lemonldap
-//	siem.go         the key-usage log, sent to a SIEM       api/siem
+//	radius*.go      RADIUS, for VPN gateways                ./radius
+//	lemonldap.go    the second factor of LemonLDAP::NG      ./lemonldap
+//	siem.go         the key-usage log, sent to a SIEM       ./siem
 //	portal.go       enrolment and self-service pages        ../portal
 //	helpdesk.go     the help desk's pages                   ../helpdesk
 //	privacyidea.go  the plugins of privacyIDEA              ./privacyidea

@@ -1,9 +1,9 @@
 package connect
 
 import (
-	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/hsm/otp"
 )

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/lemonldap"
-	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect/lemonldap"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )

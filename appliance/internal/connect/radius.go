@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )

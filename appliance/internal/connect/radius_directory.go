@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 

@@ -3,7 +3,7 @@ package connect
 import (
 	"testing"
 
-	"strongroom.internal/api/radius"
+	"strongroom.internal/appliance/internal/connect/radius"
 )
 
 func TestGatewaysThatNeedOnlyALookup(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )

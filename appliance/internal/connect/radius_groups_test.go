@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"strongroom.internal/api/radius"
+	"strongroom.internal/appliance/internal/connect/radius"
 )
 
 func TestMembershipsKeepTheNameAndKnowTheContainers(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/siem"
 	"strongroom.internal/appliance/internal/base/certfile"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/connect/siem"
 )
 
 //go:embed siem.example.toml

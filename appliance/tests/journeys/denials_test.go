@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"strongroom.internal/api/device"
-	"strongroom.internal/api/siem"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/connect/siem"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/tests/rig"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"strongroom.internal/api/radius"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/tests/rig"
 )

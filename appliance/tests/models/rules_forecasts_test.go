@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/cluster/clustertest/passkeytest"

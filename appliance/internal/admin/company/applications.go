@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/portal/oidc"

@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/radius"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/hsm/otp"

@@ -18,8 +18,6 @@
 // Message-Authenticator (RFC 3579, Section 3.2) unless its gateway is exempt, and each answer to one begins with one. RADIUS
 // is still not fit for an open network: somebody who sees a packet can guess a weak shared secret, and then read the
 // password.
-//
-// Users aren't meant to import this package.
 package radius
 
 import (

@@ -7,8 +7,6 @@
 //
 // Events are sent in order, and at least once. The index grows by one, so a gap shows. The origin and the index together name
 // an event: after a restore from a backup, indexes come again under another origin.
-//
-// Users aren't meant to import this package.
 package siem
 
 import (

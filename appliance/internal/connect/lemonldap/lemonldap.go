@@ -5,8 +5,6 @@
 //
 // The portal keeps nothing for us between the two calls, and they may come from two machines. So /verify looks the sign-in
 // up in the account.
-//
-// Users aren't meant to import this package.
 package lemonldap
 
 import (
