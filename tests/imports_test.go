@@ -104,7 +104,6 @@ var rules = []rule{
 		[]string{"api/wire", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"},
 		"what people type is text and secrets",
 	},
-	{"api/web", ours, []string{"api/client", "api/patience", "api/wire", "cluster/audit", "cluster/durable"}, "pages link nothing of the server"},
 	{"api/wire", ours, nil, "a front-end links nothing of the server"},
 
 	{"tests/codeblock", ours, nil, "the tests of several folders import it"},
@@ -112,6 +111,7 @@ var rules = []rule{
 
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},
 	{"appliance/tests", nil, nil, "rigs may use everything; they are internal, so no program can import them"},
+	{groupsFolder + "people/web", ours, withClient(), "pages link nothing of the server"},
 	{groupsFolder + "connect/radius", ours, withTyped("api/quota"), "a front-end has the client and nothing of the server"},
 	{groupsFolder + "connect/lemonldap", ours, withTyped(), "a front-end has the client and nothing of the server"},
 	{groupsFolder + "connect/siem", ours, withClient(), "an auditor has the client and nothing of the server"},

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -18,6 +17,7 @@ import (
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/mail"
 	"strongroom.internal/appliance/internal/people/report"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // Config describes a help desk.

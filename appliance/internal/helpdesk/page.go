@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/brand"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 var (

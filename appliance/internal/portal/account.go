@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // myAccount signs people in to "my account", shows it, and applies their changes.

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/naming"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // lossResponse is what "Report lost" does. No response sends a prompt to the lost device, whose finder would see where

@@ -9,11 +9,11 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
+	"strongroom.internal/appliance/internal/people/web"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 	"strongroom.internal/appliance/internal/portal/push"
 )

@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/letters"
+	"strongroom.internal/appliance/internal/people/web"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/letters"
+	"strongroom.internal/appliance/internal/people/web"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // protection serves the pages that turn two-factor protection on and off.

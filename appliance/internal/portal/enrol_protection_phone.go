@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // firstPhone is the last step of enrolling an account that was created protected. It is sealed into the form, because somebody who

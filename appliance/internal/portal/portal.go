@@ -11,7 +11,6 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/brand"
@@ -20,6 +19,7 @@ import (
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/mail"
 	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/people/web"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 	"strongroom.internal/appliance/internal/portal/oidc"
 	"strongroom.internal/appliance/internal/portal/push"

@@ -8,11 +8,11 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // vetoFlow lets an account's owner stop a change that waits.

@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/guard"
 	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // site is what every flow embeds: pages, flash messages, languages, seals, tickets and the tenant's policy.

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/brand"
 	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 var (

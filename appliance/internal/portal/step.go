@@ -8,8 +8,8 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/web"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // reply is an answer to a plugin. Its zero value lets nobody in.

@@ -9,9 +9,9 @@ import (
 	"net/netip"
 	"time"
 
-	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/ratelimit"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // Config describes a site.

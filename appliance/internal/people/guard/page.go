@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"strongroom.internal/api/web"
+	"strongroom.internal/appliance/internal/people/web"
 )
 
 // pageKeyCookie begins the name of a cookie with a random key, which lasts until the browser is closed. The rest of the name is random too.

@@ -1,4 +1,4 @@
-// Comforts only: each page works without this script. Passkeys have their own, in api/web.
+// Comforts only: each page works without this script. Passkeys have their own, in appliance/internal/people/web.
 (() => {
   if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // see keepPage
 

@@ -48,7 +48,7 @@ func drawPadlock(size int, background color.RGBA) image.Image {
 }
 
 // measureDistanceToPadlock returns the distance from a point to the padlock's outline, negative inside it.
-// The padlock is that of api/web/icon.svg, in a square of 48.
+// The padlock is that of appliance/internal/people/web/icon.svg, in a square of 48.
 func measureDistanceToPadlock(x, y float64) float64 {
 	x = math.Abs(x - 24)
 	const corner = 3.5

@@ -1,7 +1,5 @@
 // Package web has what the portal and the help desk share: a style sheet, parts of templates, a strict content security
 // policy, protection against CSRF, and plain words for the API's refusals.
-//
-// Users aren't meant to import this package.
 package web
 
 import (
