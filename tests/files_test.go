@@ -27,7 +27,7 @@ var fileOpeners = map[string]struct {
 	"api/client/lock_unix.go":                               {1, notText},
 	"api/client/renewal.go":                                 {1, ownFile},
 	"api/client/textfile.go":                                {1, isReader},
-	"api/place/place.go":                                    {1, notText},
+	"appliance/internal/node/place/place.go":                {1, notText},
 	"appliance/internal/connect/siem/forwarder.go":          {1, ownFile},
 	"appliance/internal/connect/siem/sink.go":               {1, ownFile},
 	"appliance/internal/auditreport/names.go":               {1, "a names file is too large to read at once; it is decoded as a stream"},

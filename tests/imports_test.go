@@ -98,7 +98,6 @@ var rules = []rule{
 	{"api/internal/limit", ours, []string{"api/quota"}, "a listener knows connections, and no request"},
 	{"api/quota", ours, nil, "a quota doesn't know what it counts"},
 	{"api/patience", ours, nil, "clients and nodes share their time limits"},
-	{"api/place", ours, []string{"hsm/message", "cluster/account", "cluster/audit", "cluster/internal/webauthn", "hsm/otp"}, "a reader of place databases knows places and nothing else"},
 	{
 		"api/typed", ours,
 		[]string{"api/wire", "hsm", "hsm/duplicate", "hsm/internal/activity", "hsm/message", "hsm/otp"},
@@ -111,6 +110,11 @@ var rules = []rule{
 
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},
 	{"appliance/tests", nil, nil, "rigs may use everything; they are internal, so no program can import them"},
+	{
+		groupsFolder + "node/place", ours,
+		[]string{"hsm/message", "cluster/account", "cluster/audit", "cluster/internal/webauthn", "hsm/otp"},
+		"a reader of place databases knows places and nothing else",
+	},
 	{groupsFolder + "people/web", ours, withClient(), "pages link nothing of the server"},
 	{groupsFolder + "connect/radius", ours, withTyped("api/quota"), "a front-end has the client and nothing of the server"},
 	{groupsFolder + "connect/lemonldap", ours, withTyped(), "a front-end has the client and nothing of the server"},
@@ -189,6 +193,36 @@ func TestImportsPointInward(t *testing.T) {
 	}
 	if len(packages) < 8 {
 		t.Errorf("only %d packages were found under %s", len(packages), root)
+	}
+}
+
+// apiPackages are all the Go packages of the folder api, with the reason why each is there.
+var apiPackages = map[string]string{
+	"api":                  "the server's entry points, and the OpenAPI files",
+	"api/internal/server":  "the operations",
+	"api/internal/attempt": "how the server checks a proof",
+	"api/internal/health":  "the problems that the server reports",
+	"api/internal/limit":   "the server's connections",
+	"api/quota":            "the server's admission of requests",
+	"api/patience":         "the time limits that clients and servers agree on",
+	"api/typed":            "the formats of the secrets that the server issues and checks",
+	"api/wire":             "the requests and answers",
+	"api/client":           "the client for Go",
+	"api/device":           "the protocol of trusted devices",
+}
+
+func TestAPIFolderHoldsOnlyTheAPIAndItsClients(t *testing.T) {
+	_, packages := packagesOfOurs(t)
+	for p := range packages {
+		if within(p, "api") && !within(p, "api/examples") && apiPackages[p] == "" {
+			t.Errorf("%s is not in apiPackages: connectors, pages and readers of files belong in %s", p, groupsFolder)
+		}
+	}
+
+	for p := range apiPackages {
+		if _, found := packages[p]; !found {
+			t.Errorf("apiPackages lists %s, which doesn't exist", p)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@
 //	module       the process that holds the PIN
 //	modulecheck  the module's trials; apart, so that strongroom-module stays small
 //	datadir      a node's files
+//	place        finds the place of an IP address in a GeoIP database
 //	backups      where backups are kept, and when they are made
 //	bootstrap    the node's side of creating, joining and restoring a cluster
 //	fence        stopping the nodes from before a restore

@@ -17,11 +17,11 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/api/client"
-	"strongroom.internal/api/place"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
+	"strongroom.internal/appliance/internal/node/place"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/durable"

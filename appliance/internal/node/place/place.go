@@ -3,8 +3,6 @@
 //
 // Places are approximate: coordinates are rounded to a tenth of a degree, about 11 km. If an address is unknown, or the
 // database is absent or broken, there is no place and no error, because a sign-in must not depend on it.
-//
-// Users aren't meant to import this package.
 package place
 
 import (
