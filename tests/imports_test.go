@@ -40,6 +40,15 @@ var (
 	}
 )
 
+// What the readers of lists and token files may import.
+var (
+	forTables     = []string{"cluster/text", groupsFolder + "base/spreadsheet"}
+	forTokenFiles = append([]string{
+		"hsm/otp", groupsFolder + "base/textfile", groupsFolder + "admin/tabular",
+		groupsFolder + "admin/tokenfile/pskc", groupsFolder + "admin/tokenfile/tokenrecord",
+	}, forTables...)
+)
+
 // withClient returns the packages that the API's client links, and further ones.
 func withClient(others ...string) []string {
 	return append([]string{"api/client", "api/patience", "api/wire", "cluster/audit", "cluster/durable"}, others...)
@@ -58,13 +67,11 @@ var rules = []rule{
 	{"hsm/otp", ours, nil, "the arithmetic stands alone"},
 	{"hsm/message", ours, nil, "what is signed is the same for all who sign and check it"},
 	{"hsm/duplicate", ours, nil, "a phone opens what a TPM seals to it"},
-	{"hsm/otp/text", ours, nil, "text is text, whoever reads it"},
-	{"hsm/otp/pskc", ours, []string{"hsm/otp", "hsm/otp/text"}, "a reader of token files knows tokens and nothing else"},
-	{"hsm/otp/tokenfile", ours, []string{"hsm/otp", "hsm/otp/pskc", "hsm/otp/text"}, "a reader of token files knows tokens and nothing else"},
 
 	{"cluster", append([]string{"cluster/node"}, aboveCluster...), nil, "an engine doesn't know what a node does with it"},
 	{"cluster/backup", ours, nil, "a file doesn't know what is in it"},
 	{"cluster/durable", ours, nil, "files are files, whoever writes them"},
+	{"cluster/text", ours, nil, "text is text, whoever reads it"},
 	{"cluster/node", aboveCluster, nil, "the cluster doesn't know who asks"},
 	{"cluster/node/nodetest", aboveCluster, []string{"tests/need"}, "a node for tests doesn't know who asks"},
 	{
@@ -86,9 +93,9 @@ var rules = []rule{
 	{"cluster/pebbles", ours, nil, "a database doesn't know what is kept in it"},
 	{"cluster/audit/index", ours, []string{"cluster/audit", "cluster/pebbles"}, "an index of a log consists of entries and nothing else"},
 	{"cluster/audit/tiles", ours, []string{"cluster/audit", "cluster/durable"}, "files of a log consist of entries and nothing else"},
-	{"cluster/audit/archive", ours, []string{"cluster/audit", "cluster/audit/export", "cluster/durable", "hsm/otp/text"}, "an auditor archives without the appliance"},
-	{"cluster/audit/export", ours, []string{"cluster/audit", "cluster/durable", "hsm/otp/text"}, "an auditor verifies without the appliance"},
-	{"cluster/audit/audittest", ours, []string{"cluster/audit", "cluster/audit/export", "cluster/durable", "hsm/otp/text"}, "logs for tests are made without the appliance"},
+	{"cluster/audit/archive", ours, []string{"cluster/audit", "cluster/audit/export", "cluster/durable", "cluster/text"}, "an auditor archives without the appliance"},
+	{"cluster/audit/export", ours, []string{"cluster/audit", "cluster/durable", "cluster/text"}, "an auditor verifies without the appliance"},
+	{"cluster/audit/audittest", ours, []string{"cluster/audit", "cluster/audit/export", "cluster/durable", "cluster/text"}, "logs for tests are made without the appliance"},
 
 	{"api", aboveAPI, nil, "only the programs see everything"},
 	{"api/client", ours, withClient(), "a front-end links nothing of the server"},
@@ -115,6 +122,8 @@ var rules = []rule{
 		[]string{"hsm/message", "cluster/account", "cluster/audit", "cluster/internal/webauthn", "hsm/otp"},
 		"a reader of place databases knows places and nothing else",
 	},
+	{groupsFolder + "admin/tabular", ours, forTables, "a reader of tables knows text and nothing else"},
+	{groupsFolder + "admin/tokenfile", ours, forTokenFiles, "a reader of token files knows tokens and nothing else"},
 	{groupsFolder + "people/web", ours, withClient(), "pages link nothing of the server"},
 	{groupsFolder + "connect/radius", ours, withTyped("api/quota"), "a front-end has the client and nothing of the server"},
 	{groupsFolder + "connect/lemonldap", ours, withTyped(), "a front-end has the client and nothing of the server"},
@@ -125,7 +134,7 @@ var rules = []rule{
 			"appliance/internal/auditreport", "appliance/internal/base/keylist",
 			"appliance/internal/base/policysetting", "appliance/internal/base/release",
 			"appliance/internal/base/spreadsheet", "cluster/audit", "cluster/audit/export", "cluster/durable",
-			"hsm/otp/text",
+			"cluster/text",
 		},
 		"an auditor's program has nothing of the server in it",
 	},
@@ -153,9 +162,9 @@ var direct = []rule{
 	},
 	{"hsm/message", worldly, nil, "a message is its parts"},
 	{"hsm/otp", worldly, nil, "the arithmetic is pure"},
-	{"hsm/otp/text", worldly, nil, "a parser is pure"},
-	{"hsm/otp/pskc", worldly, nil, "a parser is pure"},
-	{"hsm/otp/tokenfile", worldly, nil, "a parser is pure"},
+	{"cluster/text", worldly, nil, "a parser is pure"},
+	{groupsFolder + "admin/tabular", worldly, nil, "a parser is pure"},
+	{groupsFolder + "admin/tokenfile", worldly, nil, "a parser is pure"},
 	{
 		"cluster/audit/archive",
 		[]string{"database/sql", "github.com/cockroachdb/cockroach-go/v2/crdb/crdbpgxv5"},

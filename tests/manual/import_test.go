@@ -15,7 +15,7 @@ import (
 
 // Figure 6 of RFC 6030 has the encrypted seed of RFC 4226, for 8 digits and the serial number 987654321.
 const (
-	pskcFile      = "../../hsm/otp/pskc/testdata/rfc6030-figure6.xml"
+	pskcFile      = "../../appliance/internal/admin/tokenfile/pskc/testdata/rfc6030-figure6.xml"
 	pskcKey       = "12345678901234567890123456789012"
 	firstHOTPCode = "84755224"
 	hexSeed       = "3132333435363738393031323334353637383930" // the manual's token of FreeIPA has it too

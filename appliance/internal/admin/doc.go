@@ -6,6 +6,8 @@
 //	policyfile  reads a policy's settings from TOML or JSON
 //	console     the operators' pages, on loopback
 //	bulk        imports tokens from a file
+//	tokenfile   reads the files in which other products export tokens
+//	tabular     reads tables and LDIF
 //	workbook    reads .xlsx files
 //	invitation  invites people to add a credential
 //	linking     gives accounts their people's ids

@@ -3,7 +3,7 @@
 //	config       reads configurations
 //	textfile     reads the files that a person gives to a command
 //	certfile     reads certificates and their keys
-//	spreadsheet  keeps the cells of a CSV file from running as formulas
+//	spreadsheet  keeps the cells of a CSV file from running as formulas, and recognises damaged ones
 //	term         asks questions, and prints answers
 //	exit         exit codes and messages, without the API's client that term imports
 //	httpserver   serves HTTP to strangers, and answers health checks

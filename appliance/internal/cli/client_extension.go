@@ -17,7 +17,7 @@ import (
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // extendCommand is a command that proposes to reopen or extend clients.

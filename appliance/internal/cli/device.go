@@ -17,7 +17,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/durable"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 func newDeviceCommand(o *connection) *cobra.Command {

@@ -11,9 +11,9 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/admin/bulk"
 	"strongroom.internal/appliance/internal/admin/invitation"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/module"
-	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 const importHelp = `Reads a file that another system exported, and adds each token to its account.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"strongroom.internal/appliance/internal/admin/bulk"
-	"strongroom.internal/hsm/otp/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
 	"strongroom.internal/tests/codeblock"
 )
 

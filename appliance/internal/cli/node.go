@@ -22,7 +22,7 @@ import (
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 func newNodeCommand(o *connection) *cobra.Command {

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/appliance/internal/admin/bulk"
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/workbook"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // addTableFlags adds the flags of every command that reads a table.
@@ -25,7 +25,7 @@ func addTableFlags(c *cobra.Command, o *bulk.TableOptions) {
 		return
 	}
 
-	o.State = &text.StateChoice{}
+	o.State = &tabular.StateChoice{}
 	f.Var((*conditionsFlag)(&o.State.DisabledIf), "disabled-if",
 		"Treat the rows with this value as disabled; can be repeated")
 	f.Var((*conditionsFlag)(&o.State.ActiveIf), "active-if",
@@ -35,14 +35,14 @@ func addTableFlags(c *cobra.Command, o *bulk.TableOptions) {
 }
 
 // conditionsFlag is the value of --disabled-if or --active-if.
-type conditionsFlag []text.Condition
+type conditionsFlag []tabular.Condition
 
 func (c *conditionsFlag) Set(s string) error {
 	column, value, hasValue := strings.Cut(s, "=")
 	if !hasValue || strings.TrimSpace(column) == "" {
 		return errors.New("must be COLUMN=VALUE, such as gone=yes, or COLUMN= for an empty cell")
 	}
-	*c = append(*c, text.Condition{Column: column, Value: strings.TrimSpace(value)})
+	*c = append(*c, tabular.Condition{Column: column, Value: strings.TrimSpace(value)})
 	return nil
 }
 

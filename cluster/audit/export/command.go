@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"strongroom.internal/cluster/audit"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // The commands `audit verify` and `audit receipt`, for both programs that have them.

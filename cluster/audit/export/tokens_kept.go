@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"strongroom.internal/cluster/audit"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 const maxTokenFile = 256 << 20

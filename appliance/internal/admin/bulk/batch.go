@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // Batch is the work of one command on many accounts: those of its arguments, or those of a file.
@@ -139,7 +139,7 @@ func (row Name) Describe() string {
 
 // cutSecret shortens a line to its first field if the rest may have a seed or a password's hash.
 func cutSecret(line string) string {
-	if i := strings.IndexAny(line, ": "); i >= 0 && (text.LooksSecret(line[i:]) || strings.Count(line[i:], "$") > 1) {
+	if i := strings.IndexAny(line, ": "); i >= 0 && (tabular.LooksSecret(line[i:]) || strings.Count(line[i:], "$") > 1) {
 		return line[:i+1] + "..."
 	}
 	return line

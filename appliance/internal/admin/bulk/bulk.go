@@ -32,7 +32,7 @@ import (
 	"strings"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/hsm/otp"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 )
 
 // Outcome is what became of a token.
@@ -62,7 +62,7 @@ type Row struct {
 	Reason     string   `json:"reason,omitzero"`
 	Notes      []string `json:"notes,omitempty"`
 
-	record otp.Record
+	record tokenrecord.Record
 	phones []wire.NewCredential // of a row that isn't a token
 
 	// earlier is the credential that an earlier run has made of the token. It must be gone before the token is sent again.

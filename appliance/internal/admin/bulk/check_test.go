@@ -9,7 +9,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/hsm/otp"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 )
 
 func TestCheck(t *testing.T) {
@@ -112,7 +112,7 @@ func TestCheckBeside(t *testing.T) {
 		journalLine{Done: 4, Account: "user1", Credential: f.accounts["user1"][1].ID})
 	resumed := records(6)
 	resumed[4].Owner, resumed[5].Owner = "user0", "user0"
-	more := func() []otp.Record { // a third token for an account that has two of this import, and the one above
+	more := func() []tokenrecord.Record { // a third token for an account that has two of this import, and the one above
 		all := records(5)
 		all[4].Owner = "user0"
 		return all
@@ -122,7 +122,7 @@ func TestCheckBeside(t *testing.T) {
 		other[i].URI.Params.Digits = 8
 	}
 	for name, c := range map[string]struct {
-		records []otp.Record
+		records []tokenrecord.Record
 		journal *Journal
 		beside  bool
 		want    map[Outcome]int

@@ -10,8 +10,9 @@ import (
 	"strings"
 	"unicode"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/hsm/otp"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // A report shows a token's account, label and serial number. If the columns of a file are mixed up, one of them is the seed.
@@ -30,7 +31,7 @@ func dropIfSeedLength(s string) string {
 
 // hideIfSecret returns a text, unless it may have a seed in it.
 func hideIfSecret(s string) string {
-	if text.LooksSecret(s) {
+	if tabular.LooksSecret(s) {
 		return "(hidden)"
 	}
 	return s
@@ -53,7 +54,7 @@ var (
 )
 
 // checkColumns refuses a token whose seed is in one of its names. A long name is valid base32, so it can pass as the seed.
-func checkColumns(r *otp.Record) error {
+func checkColumns(r *tokenrecord.Record) error {
 	seed := r.URI.Secret.Reveal()
 	for _, name := range []string{r.Owner, r.Serial, r.URI.Account, r.URI.Issuer} {
 		if len(name) < otp.MinSecret {
@@ -62,7 +63,7 @@ func checkColumns(r *otp.Record) error {
 		if containsSeed(name, r.URI.Secret) {
 			return errSeedInName
 		}
-		if compact := strings.ReplaceAll(name, " ", ""); text.LooksSecret(name) && (longSeed.MatchString(compact) || looksLikeSeed(compact)) {
+		if compact := strings.ReplaceAll(name, " ", ""); tabular.LooksSecret(name) && (longSeed.MatchString(compact) || looksLikeSeed(compact)) {
 			drawn := slices.Contains([]int{10, 16, 20, 32, 64}, len(seed)) && strings.ContainsAny(base32.StdEncoding.EncodeToString(seed), "234567")
 			if !drawn {
 				return errSwapped

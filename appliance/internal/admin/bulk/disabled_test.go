@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/appliance/internal/admin/tabular"
 )
 
 // extraColumn is a column of a list of two people.
@@ -30,7 +30,7 @@ func TestKnownColumnLeavesTheDisabledOut(t *testing.T) {
 		{"Exit date", "never", "Mar 4, 2020"},
 		{"Austrittsdatum", time.Now().AddDate(0, 0, 2).Format("02.01.2006"), "31.12.2020"},
 	} {
-		if invited, said := readForInvitation(t, c.format(), text.StateChoice{}); invited != "ann" {
+		if invited, said := readForInvitation(t, c.format(), tabular.StateChoice{}); invited != "ann" {
 			t.Errorf("%v invites %q, and says %q", c, invited, said)
 		}
 	}
@@ -61,17 +61,17 @@ func TestUnclearColumnStopsTheListUntilAFlagExplainsIt(t *testing.T) {
 		if name == "" {
 			name = "column 2"
 		}
-		if invited, said := readForInvitation(t, c.format(), text.StateChoice{}); invited != "" ||
+		if invited, said := readForInvitation(t, c.format(), tabular.StateChoice{}); invited != "" ||
 			!strings.Contains(said, fmt.Sprintf("%q may say who is disabled", name)) {
 			t.Errorf("%v invites %q, and says %q", c, invited, said)
 		}
 
-		for flags, want := range map[*text.StateChoice]string{
-			{DisabledIf: []text.Condition{{Column: name, Value: c.ben}}}:                "ann",
-			{ActiveIf: []text.Condition{{Column: name, Value: c.ann}}}:                  "ann",
-			{Ignored: []string{name}}:                                                   "ann ben",
-			{DisabledIf: []text.Condition{{Column: name, Value: "misspelt"}}}:           "",
-			{Ignored: []string{name}, ActiveIf: []text.Condition{{Column: "misspelt"}}}: "",
+		for flags, want := range map[*tabular.StateChoice]string{
+			{DisabledIf: []tabular.Condition{{Column: name, Value: c.ben}}}:                "ann",
+			{ActiveIf: []tabular.Condition{{Column: name, Value: c.ann}}}:                  "ann",
+			{Ignored: []string{name}}:                                                      "ann ben",
+			{DisabledIf: []tabular.Condition{{Column: name, Value: "misspelt"}}}:           "",
+			{Ignored: []string{name}, ActiveIf: []tabular.Condition{{Column: "misspelt"}}}: "",
 		} {
 			if invited, said := readForInvitation(t, c.format(), *flags); invited != want {
 				t.Errorf("%v with %+v invites %q, and says %q; want %q", c, flags, invited, said, want)
@@ -95,7 +95,7 @@ func TestOrdinaryColumnNeedsNoFlag(t *testing.T) {
 		{"gone", "no", "no"},
 		{"Team", "Sales", ""},
 	} {
-		if invited, said := readForInvitation(t, c.format(), text.StateChoice{}); invited != "ann ben" {
+		if invited, said := readForInvitation(t, c.format(), tabular.StateChoice{}); invited != "ann ben" {
 			t.Errorf("%v invites %q, and says %q", c, invited, said)
 		}
 	}
@@ -108,7 +108,7 @@ func TestUnclearColumnIsFoundWhereverItIs(t *testing.T) {
 		"account,enabled,gone\nann,true,no\nben,true,yes\n",
 		"account,status\nann,GEZDGNBVGY3TQOJQ\n",
 	} {
-		_, said := readForInvitation(t, file, text.StateChoice{})
+		_, said := readForInvitation(t, file, tabular.StateChoice{})
 		if !strings.Contains(said, "--disabled-if") || strings.Contains(said, "GEZD") {
 			t.Errorf("%.80q says %q", file, said)
 		}

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // checkAccountName applies the API's rule for names.
@@ -27,7 +27,7 @@ func checkAccountName(s string) error {
 
 // checkNameFromFile also refuses a name that a spreadsheet has damaged.
 func checkNameFromFile(s string) error {
-	if err := text.Damage(s); err != nil {
+	if err := spreadsheet.Damage(s); err != nil {
 		return fmt.Errorf("its account's name is damaged: %w", err)
 	}
 	return checkAccountName(s)
@@ -35,7 +35,7 @@ func checkNameFromFile(s string) error {
 
 // parseAccountCell returns the name in a table's cell, without the escaping of Strongroom's own CSV.
 func parseAccountCell(cell string) (string, error) {
-	if err := text.CheckValues(cell); err != nil {
+	if err := tabular.CheckValues(cell); err != nil {
 		return cell, err
 	}
 	if name := spreadsheet.UnescapeCell(cell); name != cell {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/appliance/internal/admin/tabular"
 )
 
 var (
@@ -38,8 +38,8 @@ const unlikeOthers = "it is unlike the other names, and may be a title or a foot
 
 // doubtPlainLines marks each line of a list without a header that is anything but a plain login or address.
 func doubtPlainLines(names []Name, content []byte) {
-	isColumnName := text.MatchColumnNames(slices.Concat(accountColumn, otherColumnNames))
-	isFirstAHeader := text.MatchColumnNames(firstLineColumnNames)(names[0].Account) ||
+	isColumnName := tabular.MatchColumnNames(slices.Concat(accountColumn, otherColumnNames))
+	isFirstAHeader := tabular.MatchColumnNames(firstLineColumnNames)(names[0].Account) ||
 		len(names) > 1 && underline.Match(findLine(content, names[0].Line+1))
 
 	for i, name := range names {

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/appliance/internal/admin/tabular"
 )
 
 // readForInvitation is describeInvited for a file, in a tenant whose only account is "Old Timer".
-func readForInvitation(t *testing.T, file string, state text.StateChoice) (invited, said string) {
-	list, err := parseList([]byte(file), &text.AccountChoice{}, &state)
+func readForInvitation(t *testing.T, file string, state tabular.StateChoice) (invited, said string) {
+	list, err := parseList([]byte(file), &tabular.AccountChoice{}, &state)
 	if err == nil {
 		isKnown := func(_ context.Context, name string) (bool, error) { return name == "Old Timer", nil }
 		err = (&Batch{Rows: list.Names, LacksHeader: list.LacksHeader}).CheckLines(t.Context(), isKnown)
@@ -53,7 +53,7 @@ func TestOutputOfAProgramStopsTheWholeList(t *testing.T) {
 		{"a sorted header", 2, "ann\nName\nzoe\n"},
 		{"zbarimg", 1, "otpauth://totp/hush?secret=GEZDGNBVGY3TQOJQ\n"},
 	} {
-		invited, said := readForInvitation(t, c.file, text.StateChoice{})
+		invited, said := readForInvitation(t, c.file, tabular.StateChoice{})
 		namesLine := strings.HasPrefix(said, fmt.Sprintf("line %d, ", c.line))
 		if invited != "" || !namesLine || !strings.Contains(said, "--names-as-written") || strings.Contains(said, "hush") {
 			t.Errorf("%s invites %q, and says %q", c.program, invited, said)
@@ -80,7 +80,7 @@ func TestHonestListsAndTablesOfProgramsGiveTheirPeople(t *testing.T) {
 		{"| login | active |\n|:--|--|\n| ann | ✅ |\n| ben | ❌ |\n| `cy` | ✅ |\n", "ann"},
 		{"login,team\nann,Sales\nben,IT\nConfidential\n", "ann ben"},
 	} {
-		if invited, said := readForInvitation(t, c[0], text.StateChoice{}); invited != c[1] {
+		if invited, said := readForInvitation(t, c[0], tabular.StateChoice{}); invited != c[1] {
 			t.Errorf("%q invites %q, and says %q; want %q", c[0], invited, said, c[1])
 		}
 	}

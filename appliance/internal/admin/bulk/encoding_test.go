@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/appliance/internal/admin/tabular"
 )
 
 // "Łódź" in Windows-1250, and "Иван" in Windows-1251.
@@ -32,7 +32,7 @@ func TestListWithAUsedValueInAnotherEncodingIsRefused(t *testing.T) {
 		"anv\xe4ndarnamn;ort\nann;Lund\n":                       "line 1",
 		"account;E-Mail gesch\xe4ftlich\nann;ann@example.org\n": "line 1",
 	} {
-		_, err := parseList([]byte(file), &text.AccountChoice{}, &text.StateChoice{})
+		_, err := parseList([]byte(file), &tabular.AccountChoice{}, &tabular.StateChoice{})
 		if got := fmt.Sprint(err); !strings.Contains(got, line) || !strings.HasSuffix(got, excelAdvice) {
 			t.Errorf("%q: %s", file, got)
 		}
@@ -47,7 +47,7 @@ func TestListMayHaveAnyEncodingWhereItIsNotRead(t *testing.T) {
 		"account;" + ivan + ";\xc8\xec\xff\nann;" + ivan + ";\xcb\xe5\xe2\n",
 		"# " + lodz + "\ndn: cn=" + ivan + "\nuid: ann\ncn: " + ivan + "\n",
 	} {
-		if invited, said := readForInvitation(t, file, text.StateChoice{}); invited != "ann" {
+		if invited, said := readForInvitation(t, file, tabular.StateChoice{}); invited != "ann" {
 			t.Errorf("%q invites %q, and says %q", file, invited, said)
 		}
 	}
@@ -55,16 +55,16 @@ func TestListMayHaveAnyEncodingWhereItIsNotRead(t *testing.T) {
 
 func TestStatusInAnotherEncodingDoesNoHarmWhereItDecidesNothing(t *testing.T) {
 	const file = "account;status\nben;gel\xf6scht\n"
-	for name, state := range map[string]*text.StateChoice{"suspend": nil, "--ignore-column": {Ignored: []string{"status"}}} {
-		if _, err := parseList([]byte(file), &text.AccountChoice{}, state); err != nil {
+	for name, state := range map[string]*tabular.StateChoice{"suspend": nil, "--ignore-column": {Ignored: []string{"status"}}} {
+		if _, err := parseList([]byte(file), &tabular.AccountChoice{}, state); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
 func TestDisabledIfNamesTheEncodingOfItsColumn(t *testing.T) {
-	state := &text.StateChoice{DisabledIf: []text.Condition{{Column: "town", Value: "Łódź"}}}
-	_, err := parseList([]byte("account;town\nann;Bonn\nben;"+lodz+"\n"), &text.AccountChoice{}, state)
+	state := &tabular.StateChoice{DisabledIf: []tabular.Condition{{Column: "town", Value: "Łódź"}}}
+	_, err := parseList([]byte("account;town\nann;Bonn\nben;"+lodz+"\n"), &tabular.AccountChoice{}, state)
 	if got := fmt.Sprint(err); got != `line 3: the value in the column "town" `+excelAdvice {
 		t.Error(got)
 	}

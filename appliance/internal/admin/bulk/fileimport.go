@@ -12,9 +12,9 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp"
-	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 // FileImport is one run of `strongroom account import`: it reads a file, runs an [Import], and reports. Its options are the
@@ -180,7 +180,7 @@ func (i *FileImport) planTokenRows(im *Import, content []byte, mapping *Mapping,
 	return rows, err
 }
 
-func wipeRecords(records []otp.Record) {
+func wipeRecords(records []tokenrecord.Record) {
 	for n := range records {
 		records[n].Destroy()
 	}

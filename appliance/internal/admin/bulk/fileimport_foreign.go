@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"strongroom.internal/hsm/otp/text"
-	"strongroom.internal/hsm/otp/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
+	"strongroom.internal/cluster/text"
 )
 
 // sayWhoMustEnrolAgain names the owners of the passkeys and the keys for Yubico OTP in a file. m may be nil.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/hsm/otp"
 )
@@ -16,8 +17,8 @@ import (
 func (i *FileImport) isHandingOut() bool { return i.Serial != "" || i.SkipStock || !i.Proofs.isEmpty() }
 
 // chooseRecords keeps the tokens that --serial or --skip-stock ask for, and wipes the others.
-func (i *FileImport) chooseRecords(records []otp.Record, mapping *Mapping) ([]otp.Record, error) {
-	var chosen []otp.Record
+func (i *FileImport) chooseRecords(records []tokenrecord.Record, mapping *Mapping) ([]tokenrecord.Record, error) {
+	var chosen []tokenrecord.Record
 	for n := range records {
 		r := &records[n]
 		if i.Serial != "" && !strings.EqualFold(r.Serial, i.Serial) || i.SkipStock && mapping.isInStock(r) {

@@ -11,12 +11,13 @@ import (
 	"strings"
 	"unicode"
 
+	"strongroom.internal/appliance/internal/admin/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tokenfile/pskc"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
-	"strongroom.internal/hsm/otp/pskc"
-	"strongroom.internal/hsm/otp/text"
-	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 // readInput reads the file that is imported. The caller clears it.
@@ -193,7 +194,7 @@ func defaultMapping(format tokenfile.Format) (*Mapping, error) {
 }
 
 // readTokens reads all of the file, before anything is done with any of it.
-func (i *FileImport) readTokens(format tokenfile.Format, content []byte) (records []otp.Record, err error) {
+func (i *FileImport) readTokens(format tokenfile.Format, content []byte) (records []tokenrecord.Record, err error) {
 	var signed bool
 	o := tokenfile.Options{
 		Incomplete: i.Incomplete,

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/hsm/otp"
-	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 // plan reads a file as the command does.
 func plan(format tokenfile.Format, file string, m *Mapping) ([]*Row, error) {
-	var all []otp.Record
+	var all []tokenrecord.Record
 	for r, err := range tokenfile.Read(format, strings.NewReader(file), tokenfile.Options{}) {
 		if err != nil {
 			return nil, err

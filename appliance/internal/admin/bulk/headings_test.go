@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp/text"
 )
 
 func TestWorkAddressIsTheAccountUnlessThereIsALogin(t *testing.T) {
@@ -30,7 +30,7 @@ func TestWorkAddressIsTheAccountUnlessThereIsALogin(t *testing.T) {
 			"Company mail;%\nann@y;a@x\nben@y;b@x\n": "",
 		} {
 			file = strings.ReplaceAll(file, "%", heading)
-			if invited, said := readForInvitation(t, file, text.StateChoice{}); invited != want {
+			if invited, said := readForInvitation(t, file, tabular.StateChoice{}); invited != want {
 				t.Errorf("%q invites %q, and says %q; want %q", file, invited, said, want)
 			}
 		}
@@ -43,11 +43,11 @@ func TestPrivateAndOtherPeoplesAddressesAreNeverChosen(t *testing.T) {
 		"secondEmail", "ForwardingSmtpAddress", "Emergency Contact Email", "Primary Contact Email", "E-Mail (privat)",
 		"E-Mail Vorgesetzter", "E-mail du responsable", "Correo personal",
 	} {
-		invited, said := readForInvitation(t, "Name,"+heading+"\nAnn,m@x\n", text.StateChoice{})
+		invited, said := readForInvitation(t, "Name,"+heading+"\nAnn,m@x\n", tabular.StateChoice{})
 		if invited != "" || !strings.Contains(said, "--account-column") {
 			t.Errorf("%q invites %q, and says %q", heading, invited, said)
 		}
-		if invited, _ := readForInvitation(t, "login,"+heading+"\nann,m@x\n", text.StateChoice{}); invited != "ann" {
+		if invited, _ := readForInvitation(t, "login,"+heading+"\nann,m@x\n", tabular.StateChoice{}); invited != "ann" {
 			t.Errorf("%q beside a login invites %q", heading, invited)
 		}
 	}
@@ -72,7 +72,7 @@ func TestColumnsOfExportsAreJudgedByTheirValues(t *testing.T) {
 		{file: "login,Employment Status\nann,Full-Time\nben,Contractor\ncy,Terminated\n", invited: "ann ben"},
 		{file: "login,enabled\nann,yes\nAnn,no\n", said: `line 2, "ann" is left out as disabled: line 3 has the same`},
 	} {
-		invited, said := readForInvitation(t, c.file, text.StateChoice{})
+		invited, said := readForInvitation(t, c.file, tabular.StateChoice{})
 		if invited != c.invited || !strings.Contains(said, c.said) {
 			t.Errorf("%q invites %q, and says %q; want %q and %q", c.file, invited, said, c.invited, c.said)
 		}
@@ -105,7 +105,7 @@ func TestOwnCSVGivesTheSameAccount(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		list, err := parseList(file.Bytes(), &text.AccountChoice{}, nil)
+		list, err := parseList(file.Bytes(), &tabular.AccountChoice{}, nil)
 		if err != nil || list.Names[0].Account != name {
 			t.Errorf("%q is written as %q, and read as %+v, %v", name, &file, list, err)
 		}

@@ -15,14 +15,15 @@ import (
 	"pgregory.net/rapid"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/hsm/otp"
 )
 
 // records makes n tokens of different seeds, two for each account.
-func records(n int) []otp.Record {
-	all := make([]otp.Record, n)
+func records(n int) []tokenrecord.Record {
+	all := make([]tokenrecord.Record, n)
 	for i := range all {
-		all[i] = otp.Record{
+		all[i] = tokenrecord.Record{
 			Row: i + 1, Line: i + 1, Owner: fmt.Sprintf("user%d", i/2), Serial: fmt.Sprintf("S%d", i+1),
 			URI: otp.URI{
 				Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: 30}, Account: "x",
@@ -58,7 +59,7 @@ func newRig(t testing.TB, f *fakeCluster) *rig {
 }
 
 // run is one run of the program.
-func (g *rig) run(ctx context.Context, all []otp.Record, create bool) ([]*Row, error) {
+func (g *rig) run(ctx context.Context, all []tokenrecord.Record, create bool) ([]*Row, error) {
 	g.t.Helper()
 	j, err := OpenJournal(g.path, "file", "target", g.identity, g.f.time())
 	if err != nil {

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/appliance/internal/admin/tabular"
 )
 
 // The names of the columns of a list of accounts.
 var (
-	accountColumn    = text.AccountColumn()
+	accountColumn    = tabular.AccountColumn()
 	credentialColumn = []string{"credential", "credential id"}
 
 	// unambiguousAccountHeaders are those of the account's names that nobody would give to an account. They come first.
@@ -34,17 +34,17 @@ var (
 )
 
 // findListTable finds the header of a list of accounts. A list of one column needs none.
-func findListTable(content []byte, choice *text.AccountChoice, state *text.StateChoice) (*text.Table, error) {
-	withHeader := func(accountNames []string) (*text.Table, error) {
-		return text.NewTable(content, text.Header{
-			Columns: [][]string{accountNames, credentialColumn, text.MailColumn()},
+func findListTable(content []byte, choice *tabular.AccountChoice, state *tabular.StateChoice) (*tabular.Table, error) {
+	withHeader := func(accountNames []string) (*tabular.Table, error) {
+		return tabular.NewTable(content, tabular.Header{
+			Columns: [][]string{accountNames, credentialColumn, tabular.MailColumn()},
 			Needs:   [][]string{{"account"}},
-			Subject: text.People,
+			Subject: tabular.People,
 			Account: choice,
 			State:   state,
 		})
 	}
-	if text.IsLDIF(content) {
+	if tabular.IsLDIF(content) {
 		return withHeader(slices.Concat(unambiguousAccountHeaders, accountColumn))
 	}
 	if err := checkIsTable(content); err != nil {
@@ -52,16 +52,16 @@ func findListTable(content []byte, choice *text.AccountChoice, state *text.State
 	}
 	t, err := withHeader(unambiguousAccountHeaders)
 	switch {
-	case !errors.Is(err, text.ErrNoHeader):
+	case !errors.Is(err, tabular.ErrNoHeader):
 		return t, err
 	case choice.Column != "":
 		return nil, fmt.Errorf("%w; if the list is sorted, move its header to the top", err)
 	}
 	lines, isSingleColumn := readSingleColumn(content)
 	if !isSingleColumn {
-		if t, err = withHeader(accountColumn); errors.Is(err, text.ErrNoHeader) {
+		if t, err = withHeader(accountColumn); errors.Is(err, tabular.ErrNoHeader) {
 			err = fmt.Errorf("%w; if the column with the accounts has a different name, "+
-				"give it with --account-column. As a table, %s", err, text.DescribeShape(content))
+				"give it with --account-column. As a table, %s", err, tabular.DescribeShape(content))
 		}
 		return t, err
 	}
@@ -70,7 +70,7 @@ func findListTable(content []byte, choice *text.AccountChoice, state *text.State
 	case err != nil:
 		return nil, err
 	case header == "":
-		return text.NewPlainTable(content), nil
+		return tabular.NewPlainTable(content), nil
 	}
 	return withHeader([]string{"account", header})
 }
@@ -78,7 +78,7 @@ func findListTable(content []byte, choice *text.AccountChoice, state *text.State
 // checkIsTable refuses output that is meant for eyes or for programs, whose lines would pass as names.
 func checkIsTable(content []byte) error {
 	const advice = "in PowerShell, use `Select-Object SamAccountName, mail, Enabled | Export-Csv -Encoding UTF8`"
-	head := content[:min(len(content), text.MaxLine)]
+	head := content[:min(len(content), tabular.MaxLine)]
 	lineOf := func(match []int) int { return 1 + strings.Count(string(head[:match[0]]), "\n") }
 	if match := alignedColumns.FindIndex(head); match != nil {
 		return fmt.Errorf("line %d underlines the header of a table that is aligned with spaces, "+
@@ -97,8 +97,8 @@ func checkIsTable(content []byte) error {
 }
 
 // readSingleColumn returns the rows if each has one value.
-func readSingleColumn(content []byte) (rows []text.Row, ok bool) {
-	for row := range text.NewPlainTable(content).Rows() {
+func readSingleColumn(content []byte) (rows []tabular.Row, ok bool) {
+	for row := range tabular.NewPlainTable(content).Rows() {
 		if len(row.Cells) > 1 {
 			return nil, false
 		}
@@ -111,25 +111,25 @@ func readSingleColumn(content []byte) (rows []text.Row, ok bool) {
 
 // findSingleHeader returns the header of a list of one column, or "". Only titles may stand above it. A word such as "user" is a
 // header only above addresses.
-func findSingleHeader(rows []text.Row) (string, error) {
-	isHeader, isOfBothKinds := text.MatchColumnNames(accountColumn), text.MatchColumnNames(wordsOfBothKinds)
-	isWord := func(row text.Row) bool { return !strings.ContainsAny(row.At(0), " =") }
+func findSingleHeader(rows []tabular.Row) (string, error) {
+	isHeader, isOfBothKinds := tabular.MatchColumnNames(accountColumn), tabular.MatchColumnNames(wordsOfBothKinds)
+	isWord := func(row tabular.Row) bool { return !strings.ContainsAny(row.At(0), " =") }
 	for i, row := range rows {
 		value := row.At(0)
 		if parts := strings.FieldsFunc(value, isSeparator); len(parts) > 1 && slices.ContainsFunc(parts, isHeader) {
 			return "", fmt.Errorf("line %d has several columns in one cell; split them with \"Text to Columns\", or give the original CSV", row.Line)
 		}
 		isNextAnAddress := i+1 < len(rows) && strings.Contains(rows[i+1].At(0), "@")
-		isAddressHeader := (isNextAnAddress || len(rows) == 1) && text.IsWorkAddressHeading(value)
+		isAddressHeader := (isNextAnAddress || len(rows) == 1) && tabular.IsWorkAddressHeading(value)
 		if !isHeader(value) && !isAddressHeader {
 			continue
 		}
-		isAboveAddresses := i+1 < len(rows) && !slices.ContainsFunc(rows[i+1:], func(r text.Row) bool { return !strings.Contains(r.At(0), "@") })
+		isAboveAddresses := i+1 < len(rows) && !slices.ContainsFunc(rows[i+1:], func(r tabular.Row) bool { return !strings.Contains(r.At(0), "@") })
 		isCertain := !isOfBothKinds(value) || isAboveAddresses
 		above := slices.IndexFunc(rows[:i], isWord)
 		switch {
 		case above >= 0 && (isCertain || value != strings.ToLower(value)):
-			return "", text.AboveHeaderError(rows[above].Line, row.Line)
+			return "", tabular.AboveHeaderError(rows[above].Line, row.Line)
 		case isCertain:
 			return value, nil
 		}

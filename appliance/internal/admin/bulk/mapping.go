@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"strongroom.internal/hsm/otp"
-	"strongroom.internal/hsm/otp/text"
-	"strongroom.internal/hsm/otp/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/appliance/internal/base/spreadsheet"
+	"strongroom.internal/appliance/internal/base/textfile"
 )
 
 // Field is what of a token leads to its account.
@@ -23,7 +25,7 @@ const (
 	BySerial Field = "serial"
 )
 
-func (f Field) valueIn(r *otp.Record) string {
+func (f Field) valueIn(r *tokenrecord.Record) string {
 	switch f {
 	case ByLabel:
 		if r.URI.Account == "token" && r.Serial == "" && r.Owner == "" { // the label of a token without any
@@ -53,21 +55,21 @@ type Mapping struct {
 // maxMappingLines bounds a file of a mapping in lines.
 const maxMappingLines = 1_000_000
 
-var mappingHeader = text.Header{
+var mappingHeader = tabular.Header{
 	Columns: [][]string{accountColumn, {"serial", "serial number", "serial no", "token serial"}, {"label"}, {"column"}},
 	Needs:   [][]string{{"account"}, {"serial", "label", "column"}},
-	Subject: text.Tokens,
+	Subject: tabular.Tokens,
 }
 
 // ReadMapping reads a table with the column account, and one of serial, label and column. Of several, the first of these counts.
-func ReadMapping(r io.Reader, account *text.AccountChoice, state *text.StateChoice) (*Mapping, error) {
-	content, err := text.Load(r, tokenfile.MaxFile)
+func ReadMapping(r io.Reader, account *tabular.AccountChoice, state *tabular.StateChoice) (*Mapping, error) {
+	content, err := textfile.Load(r, tokenfile.MaxFile)
 	if err != nil {
 		return nil, err
 	}
 	header := mappingHeader
 	header.Account, header.State = account, state
-	t, err := text.NewTable(content, header)
+	t, err := tabular.NewTable(content, header)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +114,7 @@ func ReadMapping(r io.Reader, account *text.AccountChoice, state *text.StateChoi
 }
 
 func (m *Mapping) addEntry(from, to string) error {
-	if err := text.Damage(from); err != nil {
+	if err := spreadsheet.Damage(from); err != nil {
 		return fmt.Errorf("its %s is damaged: %w", m.By, err)
 	}
 	to, err := parseAccountCell(to)
@@ -150,7 +152,7 @@ func (m *Mapping) Unused() (n int) {
 }
 
 // isInStock reports that the table gives a token to nobody. A number that has only lost its zeros isn't in stock, and gets an error.
-func (m *Mapping) isInStock(r *otp.Record) bool {
+func (m *Mapping) isInStock(r *tokenrecord.Record) bool {
 	key := m.By.valueIn(r)
 	to, isListed := m.To[key]
 	return to == "" && (isListed || !m.unpadded[stripNumberPadding(key)])
@@ -167,7 +169,7 @@ func (m *Mapping) findAccount(r *Row) (string, error) {
 		return "", fmt.Errorf("the token has no %s to find its account by", by)
 	case m.To != nil:
 		return m.lookUpAccount(by, found)
-	case by != ByColumn && (looksLikeSeed(found) || text.LooksSecret(found) && longSeed.MatchString(found)):
+	case by != ByColumn && (looksLikeSeed(found) || tabular.LooksSecret(found) && longSeed.MatchString(found)):
 		return "", fmt.Errorf("its %s looks like a secret, and so names no account; check the columns, or give --accounts", by)
 	}
 	if name := commonName.FindStringSubmatch(found); name != nil {

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"unicode"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/account"
-	"strongroom.internal/hsm/otp/text"
-	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 // maxRows bounds the accounts of a file.
@@ -57,8 +57,8 @@ func ReadList(t *term.Terminal, path string, o TableOptions) (*List, error) {
 	return list, nil
 }
 
-func parseList(raw []byte, choice *text.AccountChoice, state *text.StateChoice) (*List, error) {
-	content, err := text.Load(bytes.NewReader(raw), tokenfile.MaxFile)
+func parseList(raw []byte, choice *tabular.AccountChoice, state *tabular.StateChoice) (*List, error) {
+	content, err := textfile.Load(bytes.NewReader(raw), tokenfile.MaxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func parseList(raw []byte, choice *text.AccountChoice, state *text.StateChoice) 
 
 // listReader makes a List of the rows of a table.
 type listReader struct {
-	table *text.Table
+	table *tabular.Table
 	list  List
 
 	index    map[[2]string]int // in list.Names, by account and credential
@@ -95,7 +95,7 @@ type listReader struct {
 	repeated int
 }
 
-func (r *listReader) addRow(row text.Row) error {
+func (r *listReader) addRow(row tabular.Row) error {
 	name := Name{Line: row.Line, Account: row.Get("account"), Credential: row.Get("credential"), Address: row.Get("email")}
 	switch r.table.Name("account") {
 	case "":

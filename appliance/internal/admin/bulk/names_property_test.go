@@ -14,8 +14,8 @@ import (
 	"github.com/xuri/excelize/v2"
 	"golang.org/x/text/encoding/unicode"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp/text"
 	"strongroom.internal/tests/long"
 )
 
@@ -117,7 +117,7 @@ func TestListGivesExactlyItsPeopleOrAnErrorHoweverItIsKept(t *testing.T) {
 		if err := os.WriteFile(path, m.save(t, table), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		list, err := ReadList(&term.Terminal{}, path, TableOptions{State: &text.StateChoice{}})
+		list, err := ReadList(&term.Terminal{}, path, TableOptions{State: &tabular.StateChoice{}})
 		if err != nil {
 			continue
 		}
@@ -157,7 +157,7 @@ func BenchmarkReadList(b *testing.B) {
 				}
 				b.ReportAllocs()
 				for b.Loop() {
-					list, err := ReadList(&term.Terminal{}, path, TableOptions{State: &text.StateChoice{}})
+					list, err := ReadList(&term.Terminal{}, path, TableOptions{State: &tabular.StateChoice{}})
 					if err != nil || len(list.Names) != n {
 						b.Fatal(err)
 					}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // describeInvited returns whom `account invite` would create and invite, and all that it would say.
@@ -128,7 +128,7 @@ func TestListGivesItsPeopleAndSaysWhatItLeavesOut(t *testing.T) {
 		{file: "dn: dc=x\nentryUUID: 1\n\ndn: uid=ann,dc=x\nuid: ann\nentryUUID: 2\n", invited: "ann", said: "without account: []"},
 		{file: "dn: uid=ann\nuid:< file:///x\n", said: "in another file"},
 	} {
-		invited, said := describeInvited(parseList([]byte(c.file), &text.AccountChoice{Column: c.column}, &text.StateChoice{}))
+		invited, said := describeInvited(parseList([]byte(c.file), &tabular.AccountChoice{Column: c.column}, &tabular.StateChoice{}))
 		if invited != c.invited || !strings.Contains(said, c.said) {
 			t.Errorf("%q invites %q, and says %q; want %q and %q", c.file, invited, said, c.invited, c.said)
 		}
@@ -143,7 +143,7 @@ func TestPersonIsAskedOnlyAboutColumnsThatDiffer(t *testing.T) {
 	} {
 		var offered []string
 		ask := func(columns []string) (string, error) { offered = columns; return "uid", nil }
-		invited, _ := describeInvited(parseList([]byte(file), &text.AccountChoice{Ask: ask}, &text.StateChoice{}))
+		invited, _ := describeInvited(parseList([]byte(file), &tabular.AccountChoice{Ask: ask}, &tabular.StateChoice{}))
 		if got := fmt.Sprint(offered, " ", invited); got != want {
 			t.Errorf("%q: %q; want %q", file, got, want)
 		}
@@ -152,7 +152,7 @@ func TestPersonIsAskedOnlyAboutColumnsThatDiffer(t *testing.T) {
 
 func TestWorkbookGivesTheSamePeopleAndTokensAsItsCSV(t *testing.T) {
 	for _, path := range []string{"../workbook/testdata/staff.xlsx", "../workbook/testdata/staff.csv"} {
-		invited, said := describeInvited(ReadList(&term.Terminal{}, path, TableOptions{State: &text.StateChoice{}}))
+		invited, said := describeInvited(ReadList(&term.Terminal{}, path, TableOptions{State: &tabular.StateChoice{}}))
 		if invited != "jürgen/j2600123456789@acme.example 004711 00815" || !strings.Contains(said, "line 7") {
 			t.Errorf("%s invites %q, and says %q", path, invited, said)
 		}
@@ -186,7 +186,7 @@ func TestDisabledOwnersGetNeitherTokenNorPhone(t *testing.T) {
 func TestSortedPhonesAreKnownAsPhonesAndRefused(t *testing.T) {
 	const file = "ann,0151 12345678\nlogin,mobile\n"
 	_, err := ReadPhones(strings.NewReader(file), PhoneOptions{Country: "DE"})
-	if !HasPhones([]byte(file), "") || !errors.Is(err, text.ErrAboveHeader) {
+	if !HasPhones([]byte(file), "") || !errors.Is(err, tabular.ErrAboveHeader) {
 		t.Error(err)
 	}
 }
@@ -219,10 +219,10 @@ func FuzzTablesOfAccounts(f *testing.F) {
 	f.Add(adLDIF)
 	f.Fuzz(func(t *testing.T, file string) {
 		var names []Name
-		if list, err := parseList([]byte(file), &text.AccountChoice{}, &text.StateChoice{}); err == nil {
+		if list, err := parseList([]byte(file), &tabular.AccountChoice{}, &tabular.StateChoice{}); err == nil {
 			names = list.Names
 		}
-		if m, err := ReadMapping(strings.NewReader(file), &text.AccountChoice{}, &text.StateChoice{}); err == nil {
+		if m, err := ReadMapping(strings.NewReader(file), &tabular.AccountChoice{}, &tabular.StateChoice{}); err == nil {
 			for _, to := range m.To {
 				names = append(names, Name{Account: to})
 			}

@@ -14,9 +14,12 @@ import (
 	"github.com/nyaruka/phonenumbers"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/appliance/internal/admin/tokenfile"
+	"strongroom.internal/appliance/internal/base/spreadsheet"
+	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/account"
-	"strongroom.internal/hsm/otp/text"
-	"strongroom.internal/hsm/otp/tokenfile"
+	"strongroom.internal/cluster/text"
 )
 
 // Phones of two-step verification are imported like tokens, but without a journal: an account that has two-step
@@ -24,10 +27,10 @@ import (
 
 var numberColumn = []string{"number", "mobile", "mobile phone", "mobile number", "cell phone", "phone number", "phone", "telephone number", "telephone"}
 
-var phonesHeader = text.Header{
+var phonesHeader = tabular.Header{
 	Columns: [][]string{accountColumn, numberColumn, {"label"}},
 	Needs:   [][]string{{"account"}, {"number"}},
-	Subject: text.People,
+	Subject: tabular.People,
 }
 
 // numberedPhones are the columns of a table with one line for each person, such as Duo's. There are more than an account can have, so
@@ -35,15 +38,15 @@ var phonesHeader = text.Header{
 var numberedPhones = []string{"phone1", "phone2", "phone3", "phone4", "phone5", "phone6", "phone7", "phone8", "phone9"}
 
 // readPhoneTable reads a table with the column number, or else one with numberedPhones.
-func readPhoneTable(in io.Reader, o PhoneOptions) (*text.Table, error) {
-	content, err := text.Load(in, tokenfile.MaxFile)
+func readPhoneTable(in io.Reader, o PhoneOptions) (*tabular.Table, error) {
+	content, err := textfile.Load(in, tokenfile.MaxFile)
 	if err != nil {
 		return nil, err
 	}
 	header := phonesHeader
 	header.Account, header.State = o.Account, o.State
-	t, err := text.NewTable(content, header)
-	if !errors.Is(err, text.ErrNoHeader) {
+	t, err := tabular.NewTable(content, header)
+	if !errors.Is(err, tabular.ErrNoHeader) {
 		return t, err
 	}
 	header.Columns, header.Needs = [][]string{accountColumn}, [][]string{{"account"}, {"number", numberedPhones[0]}}
@@ -54,24 +57,24 @@ func readPhoneTable(in io.Reader, o PhoneOptions) (*text.Table, error) {
 		}
 		header.Columns = append(header.Columns, names)
 	}
-	return text.NewTable(content, header)
+	return tabular.NewTable(content, header)
 }
 
 // HasPhones reports whether a file has the columns of a table of phones. A table of tokens may have them too.
 // accountColumn is empty unless the user has named one.
 func HasPhones(content []byte, accountColumn string) bool {
-	var choice *text.AccountChoice
+	var choice *tabular.AccountChoice
 	if accountColumn != "" {
-		choice = &text.AccountChoice{Column: accountColumn}
+		choice = &tabular.AccountChoice{Column: accountColumn}
 	}
 	_, err := readPhoneTable(bytes.NewReader(content), PhoneOptions{Account: choice})
-	return err == nil || errors.Is(err, text.ErrAboveHeader) || errors.Is(err, text.ErrNotUTF8)
+	return err == nil || errors.Is(err, tabular.ErrAboveHeader) || errors.Is(err, text.ErrNotUTF8)
 }
 
 // PhoneOptions say how a table of phones is read.
 type PhoneOptions struct {
-	Account *text.AccountChoice
-	State   *text.StateChoice
+	Account *tabular.AccountChoice
+	State   *tabular.StateChoice
 	Country string // of numbers without a country code, as in ISO 3166; empty: they are refused
 
 	logins *logins
@@ -122,7 +125,7 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 		return nil, errors.New("there is no account in the file")
 	}
 	for _, row := range rows {
-		if _, err := parsePhoneNumber(row.Account, o.Country, &Row{}); row.Outcome == Bad && (err == nil || text.LooksSecret(row.Account)) {
+		if _, err := parsePhoneNumber(row.Account, o.Country, &Row{}); row.Outcome == Bad && (err == nil || tabular.LooksSecret(row.Account)) {
 			row.Account = "" // the columns may be mixed up
 		}
 	}
@@ -130,7 +133,7 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 	return rows, nil
 }
 
-func (r *Row) addPhonesOfLine(line text.Row, country string) error {
+func (r *Row) addPhonesOfLine(line tabular.Row, country string) error {
 	if _, err := line.CheckInUse(); err != nil {
 		return err
 	}
@@ -147,7 +150,7 @@ func (r *Row) addPhonesOfLine(line text.Row, country string) error {
 	return nil
 }
 
-func (r *Row) addPhone(column string, line text.Row, country string) error {
+func (r *Row) addPhone(column string, line tabular.Row, country string) error {
 	number, err := parsePhoneNumber(line.Get(column), country, r)
 	label := line.Get("label")
 	switch {
@@ -166,7 +169,7 @@ func (r *Row) addPhone(column string, line text.Row, country string) error {
 
 // parsePhoneNumber makes E.164 of a number as people write it, and checks it as a node does. It never guesses a country.
 func parsePhoneNumber(written, country string, r *Row) (string, error) {
-	if err := text.Damage(written); err != nil {
+	if err := spreadsheet.Damage(written); err != nil {
 		return "", fmt.Errorf("the number is damaged: %w", err)
 	}
 	number := strings.Map(func(c rune) rune {

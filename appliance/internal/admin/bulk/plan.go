@@ -8,13 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/hsm"
-	"strongroom.internal/hsm/otp"
 )
 
 // Plan makes rows of records, which it takes over: those that can't be used, belong to nobody, are not valid at the
 // time or are there twice are Bad. journal may be nil.
-func Plan(records []otp.Record, m *Mapping, j *Journal, now time.Time) ([]*Row, error) {
+func Plan(records []tokenrecord.Record, m *Mapping, j *Journal, now time.Time) ([]*Row, error) {
 	// Seeds are compared by a MAC under a key that is forgotten, so that no digest of a seed is kept.
 	secret := make([]byte, sha256.Size)
 	if _, err := rand.Read(secret); err != nil {
@@ -102,7 +102,7 @@ func (r *Row) noteUnsupportedFields() {
 }
 
 // whyInvalidAt returns "" if a key is valid at a time. A key must not be used outside of its period (RFC 6030, Section 5).
-func whyInvalidAt(r *otp.Record, now time.Time) string {
+func whyInvalidAt(r *tokenrecord.Record, now time.Time) string {
 	switch {
 	case !r.NotBefore.IsZero() && now.Before(r.NotBefore):
 		return "it is not valid before " + r.NotBefore.Format(time.DateOnly)

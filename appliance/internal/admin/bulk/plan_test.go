@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -36,10 +37,10 @@ func TestPlan(t *testing.T) {
 			Secret: otp.NewSecret([]byte(s)),
 		}
 	}
-	bad := otp.Record{Row: 2}
+	bad := tokenrecord.Record{Row: 2}
 	bad.Fail("it is bad")
-	all := func() []otp.Record {
-		return []otp.Record{
+	all := func() []tokenrecord.Record {
+		return []tokenrecord.Record{
 			{Row: 1, Owner: "ann", Serial: "S1", URI: seed("seed of ann, first"), Drift: -3},
 			bad,
 			{Row: 3, Serial: "S3", URI: seed("seed of nobody")},

@@ -3,22 +3,22 @@ package bulk
 import (
 	"fmt"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/workbook"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // TableOptions are the flags that say how a table is read, whatever it lists.
 type TableOptions struct {
-	AccountColumn  string            // --account-column
-	NamesAsWritten bool              // --names-as-written: no name is doubted
-	State          *text.StateChoice // nil for a command that also acts on disabled people
+	AccountColumn  string               // --account-column
+	NamesAsWritten bool                 // --names-as-written: no name is doubted
+	State          *tabular.StateChoice // nil for a command that also acts on disabled people
 	Workbook       workbook.Options
 }
 
 // accountChoice lets a person choose between columns, if one is there and hasn't given --yes.
-func (o TableOptions) accountChoice(t *term.Terminal) *text.AccountChoice {
-	choice := &text.AccountChoice{Column: o.AccountColumn}
+func (o TableOptions) accountChoice(t *term.Terminal) *tabular.AccountChoice {
+	choice := &tabular.AccountChoice{Column: o.AccountColumn}
 	if term.IsTerminal(t.In) && !t.Yes {
 		choice.Ask = func(columns []string) (string, error) {
 			return t.Choose("Several columns could have the account; type the name of one (--account-column)", columns...)

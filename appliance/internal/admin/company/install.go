@@ -14,7 +14,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // installation is a server's work on one request.

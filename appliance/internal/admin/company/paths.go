@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // A setting that is a path names one of three things:
@@ -91,7 +90,7 @@ func (a attachments) attach(s setting, baseFolder string) error {
 		if err != nil {
 			return err
 		}
-		if secret := text.SecretInFile(content); secret != "" {
+		if secret := textfile.SecretInFile(content); secret != "" {
 			return fmt.Errorf("%s has %s, and everybody on the servers could read it; "+
 				"name a file without that secret", path, secret)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // secretCopy is a secret's file on one server.

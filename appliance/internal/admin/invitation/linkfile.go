@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/cluster/durable"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // linkFile is the file of --out: a table for a mail merge, and the memory of the next run. A run appends each change, and ends by
@@ -123,7 +123,7 @@ func (f *linkFile) read() error {
 		return err
 	}
 	each := slices.Collect(slices.Chunk(linkColumns, 1))
-	table, err := text.NewTable(content, text.Header{Columns: each, Needs: each})
+	table, err := tabular.NewTable(content, tabular.Header{Columns: each, Needs: each})
 	if err != nil {
 		return fmt.Errorf("--out: %s isn't as this command wrote it: %w; name another file", f.path, err)
 	}
@@ -150,7 +150,7 @@ func (f *linkFile) read() error {
 	return nil
 }
 
-func (f *linkFile) parseRow(row text.Row) (printedLink, error) {
+func (f *linkFile) parseRow(row tabular.Row) (printedLink, error) {
 	link, ok := f.parseLink(row.Get("link")) // the column account can have an apostrophe too many
 	if !ok {
 		return printedLink{}, errors.New("its link is damaged, or is for another kind of invitation")

@@ -7,10 +7,11 @@ import (
 	"regexp"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/people/letters"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 var (
@@ -73,7 +74,7 @@ func parsePrintedJSON(content []byte) (found []printedToken) {
 
 func parsePrintedTable(content []byte) (found []printedToken) {
 	needed := [][]string{{"account"}, {"invitation"}}
-	table, err := text.NewTable(content, text.Header{Columns: needed, Needs: needed})
+	table, err := tabular.NewTable(content, tabular.Header{Columns: needed, Needs: needed})
 	if err != nil {
 		return nil
 	}

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // Columns are those of a list. Only the first two are needed, and the login is only for people.
@@ -48,7 +48,7 @@ func ReadList(path string) (*List, error) {
 
 func parseList(content []byte) (*List, error) {
 	each := slices.Collect(slices.Chunk(Columns, 1))
-	table, err := text.NewTable(content, text.Header{Columns: each, Needs: each[:2]})
+	table, err := tabular.NewTable(content, tabular.Header{Columns: each, Needs: each[:2]})
 	if err != nil {
 		return nil, fmt.Errorf("%w; `strongroom connect directory list` writes such a file", err)
 	}
@@ -83,7 +83,7 @@ func parseList(content []byte) (*List, error) {
 	return list, nil
 }
 
-func parseLink(row text.Row) (machine.Link, error) {
+func parseLink(row tabular.Row) (machine.Link, error) {
 	link := machine.Link{
 		Account: spreadsheet.UnescapeCell(row.Get("account")),
 		Person:  strings.ToLower(row.Get("person")), Replaces: strings.ToLower(row.Get("replaces")),

@@ -9,7 +9,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // Parse returns a policy with the settings that a text names replaced. The text is TOML or JSON.
@@ -23,7 +23,7 @@ func Parse(content []byte, policy wire.Policy) (wire.Policy, error) {
 
 // Apply returns a policy with the settings that a document names replaced.
 func Apply(document *config.Document, policy wire.Policy) (_ wire.Policy, err error) {
-	if secret := text.SecretInValue(fmt.Sprint(document.Values)); secret != "" {
+	if secret := textfile.SecretInValue(fmt.Sprint(document.Values)); secret != "" {
 		return policy, fmt.Errorf("it has %s; give the public key, whose file usually ends in .pub", secret)
 	}
 

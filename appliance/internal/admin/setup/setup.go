@@ -27,8 +27,8 @@ import (
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // Where the services of the package have their files.

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // Bundle is the certificates of a file.

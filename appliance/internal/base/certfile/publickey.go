@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // ReadPublicKey returns a public key in PKIX DER. The file has it in PEM, in DER, or as OpenSSH or PuTTYgen saves it. Nothing
@@ -50,7 +50,7 @@ func parsePublicKey(raw []byte) ([]byte, error) {
 	}
 	content, _ := text.Decode(raw) // then there is no key
 	defer clear(content)
-	if text.SecretInFile(content) != "" {
+	if textfile.SecretInFile(content) != "" {
 		return nil, errPrivate
 	}
 	line, _ := textfile.ConvertSSHKeys(string(content))

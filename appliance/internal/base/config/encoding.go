@@ -9,7 +9,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // RepairComments returns a TOML text with "?" for each byte of a comment that isn't valid UTF-8, which the parser

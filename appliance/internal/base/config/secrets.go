@@ -12,8 +12,8 @@ import (
 
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // MaxPIN bounds a PIN in bytes.

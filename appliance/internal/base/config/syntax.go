@@ -9,7 +9,6 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
 )
 
 // ParseTOML reads a configuration or a policy. It refuses a private key as a value, because messages about a value may quote it.
@@ -24,7 +23,7 @@ func ParseTOML(content []byte) (map[string]any, error) {
 		return nil, explainSyntax(err, string(content))
 	}
 	for _, s := range listSettings("", "", table) {
-		if secret := text.SecretInValue(s.Value); secret != "" {
+		if secret := textfile.SecretInValue(s.Value); secret != "" {
 			return nil, fmt.Errorf("%s: has %s; a secret belongs in a file of its own, which a setting names", s.Key, secret)
 		}
 	}

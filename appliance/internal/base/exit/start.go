@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/appliance/internal/base/textfile"
 )
 
 // CheckStart returns an error if a program has to end before it parses its arguments.
 func CheckStart(args []string) error {
-	if secret := text.SecretInValue(strings.Join(args, " ")); secret != "" { // before a message can quote it
+	if secret := textfile.SecretInValue(strings.Join(args, " ")); secret != "" { // before a message can quote it
 		return With(Usage, fmt.Errorf("an argument has %s, so nothing was done. "+
 			"Give the public key, whose file usually ends in .pub, or the name of a file", secret))
 	}

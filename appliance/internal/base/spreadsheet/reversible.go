@@ -4,8 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"strongroom.internal/hsm/otp/text"
 )
 
 // EscapeReversibly is EscapeCell for a file that commands read again, with UnescapeCell. If an apostrophe alone can't
@@ -16,7 +14,7 @@ func EscapeReversibly(value string) string {
 	isTrimmed := strings.TrimFunc(cell, isInvisible) != cell
 	isMarkedNumber := strings.HasPrefix(value, "'") && !strings.ContainsFunc(value, unicode.IsLetter) // '007
 
-	if isTrimmed || isMarkedNumber || text.Damage(cell) != nil || UnescapeCell(cell) != value {
+	if isTrimmed || isMarkedNumber || Damage(cell) != nil || UnescapeCell(cell) != value {
 		return "'" + strings.ReplaceAll(strconv.Quote(value), ";", `\x3b`)
 	}
 	return cell

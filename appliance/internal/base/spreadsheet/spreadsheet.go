@@ -1,4 +1,5 @@
-// Package spreadsheet keeps a spreadsheet from running the cells of a CSV file.
+// Package spreadsheet keeps a spreadsheet from running the cells of a CSV file, and recognises values that one has
+// damaged.
 package spreadsheet
 
 import (

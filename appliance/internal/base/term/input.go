@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // Answer reads a line of stdin. Ctrl-C and Ctrl-D end it with context.Canceled. After that, don't read stdin again.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 func TestSecretsAreReadALineAtATimeAndBounded(t *testing.T) {

@@ -7,14 +7,12 @@ import (
 	"regexp"
 	"unicode"
 	"unicode/utf8"
-
-	"strongroom.internal/hsm/otp/text"
 )
 
 // ReadPublic is Read for a file whose content may be shown or sent. It refuses a private key that is given by mistake.
 func ReadPublic(path string, limit int64) ([]byte, error) {
 	content, err := Read(path, limit)
-	if secret := text.SecretInFile(content); secret != "" {
+	if secret := SecretInFile(content); secret != "" {
 		clear(content)
 		return nil, fmt.Errorf("%s has %s, which doesn't belong here; name another file", path, secret)
 	}

@@ -8,8 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"strongroom.internal/hsm/otp/text"
 )
 
 func TestInvisibleCharacterIsNamed(t *testing.T) {
@@ -35,7 +33,7 @@ func TestSecretIsRefusedWhereTextMayBeShown(t *testing.T) {
 		path := write(t, secret+body)
 		_, errPublic := ReadPublic(path, Small)
 		_, errKey := ReadSSHKey(path)
-		_, errList := text.Load(strings.NewReader(secret+body), Small)
+		_, errList := Load(strings.NewReader(secret+body), Small)
 		for _, err := range []error{errPublic, errKey, errList} {
 			if said := fmt.Sprint(err); strings.Contains(said, "madeUp") || !strings.Contains(said, "private key") && !strings.Contains(said, "the secret of") {
 				t.Errorf("%q: %v", secret, err)
@@ -74,7 +72,7 @@ func FuzzKeysAndMistakes(f *testing.F) {
 		if converted, err := ConvertSSHKeys(s); err == nil && strings.Contains(converted, "\r") {
 			t.Errorf("%q becomes %q", s, converted)
 		}
-		if text.SecretInFile([]byte(s)) != "" && text.SecretInValue(s) == "" {
+		if SecretInFile([]byte(s)) != "" && SecretInValue(s) == "" {
 			t.Errorf("%q is a secret only as a file", s)
 		}
 		if strings.HasSuffix(s, " ") && DescribeInvisible([]byte(s)) == "" {

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
-
-	"strongroom.internal/hsm/otp/text"
 )
 
 // ErrNoSSHKey says that a text is no public SSH key.
@@ -23,7 +21,7 @@ func ReadSSHKey(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer clear(content)
-	if secret := text.SecretInFile(content); secret != "" {
+	if secret := SecretInFile(content); secret != "" {
 		return nil, fmt.Errorf("%s has %s; give the public one, whose file usually ends in .pub", path, secret)
 	}
 	line, err := ConvertSSHKeys(string(content))

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/oauth2/jwt"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // OAuth says how the sender gets an access token without a person: with the client credentials of an application in Microsoft

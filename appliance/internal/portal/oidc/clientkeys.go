@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/cluster/text"
 )
 
 // ClientKeys are the public keys of a client. They are read again every hour, and when a token names an unknown one. If that

@@ -1,0 +1,47 @@
+package textfile
+
+import (
+	"bytes"
+	"regexp"
+)
+
+const privateKey = "a private key"
+
+// secretMarks are the texts with which secrets begin. Each pattern has a literal start, which makes the search fast.
+var secretMarks = []struct {
+	what    string
+	pattern *regexp.Regexp
+}{
+	{privateKey, regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`)},
+	{privateKey, regexp.MustCompile(`---- BEGIN SSH2 ENCRYPTED PRIVATE KEY`)},
+	{privateKey, regexp.MustCompile(`PuTTY-User-Key-File-`)},
+	{privateKey, regexp.MustCompile(`AGE-SECRET-KEY-1`)},
+	{privateKey, regexp.MustCompile(`PRIVATE\+KEY\+`)},              // of a log or a witness
+	{privateKey, regexp.MustCompile(`"private_key": *"-----BEGIN`)}, // of a service account
+	{"the secret of a webhook", regexp.MustCompile(`whsec_[A-Za-z0-9+/]{32}`)},
+}
+
+// SecretInValue names the kind of secret that an argument or a setting has, such as "a private key". It is empty if the value
+// shows no sign of one.
+func SecretInValue(value string) string {
+	for _, mark := range secretMarks {
+		if mark.pattern.MatchString(value) {
+			return mark.what
+		}
+	}
+	return ""
+}
+
+// SecretInFile names the kind of secret that a file holds, such as "a private key", or returns "". It looks only at the
+// start of each line, because an export may have a key in a field that nobody reads.
+func SecretInFile(content []byte) string {
+	for _, mark := range secretMarks {
+		for _, at := range mark.pattern.FindAllIndex(content, -1) {
+			before := bytes.TrimRight(content[:at[0]], " \t")
+			if len(before) == 0 || before[len(before)-1] == '\n' {
+				return mark.what
+			}
+		}
+	}
+	return ""
+}
