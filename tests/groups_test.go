@@ -31,7 +31,7 @@ var groupRules = map[string]groupRule{
 	"cli":         {groups: []string{"base", "people", "portal", "connect", "node", "admin", "auditreport"}, server: true},
 }
 
-var serverPackages = []string{"api", "cluster", "cluster/account", "cluster/machine", "cluster/node"}
+var serverPackages = []string{"api", "cluster/engine", "cluster/account", "cluster/machine", "cluster/node"}
 
 // groupOf returns the folder of appliance/internal that has a package, or "" for a package elsewhere.
 func groupOf(path string) string {

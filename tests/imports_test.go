@@ -68,7 +68,8 @@ var rules = []rule{
 	{"hsm/message", ours, nil, "what is signed is the same for all who sign and check it"},
 	{"hsm/duplicate", ours, nil, "a phone opens what a TPM seals to it"},
 
-	{"cluster", append([]string{"cluster/node"}, aboveCluster...), nil, "an engine doesn't know what a node does with it"},
+	{"cluster", append([]string{"cluster/node"}, aboveCluster...), nil, "the parts of a node don't know the node"},
+	{"cluster/engine", append([]string{"cluster/node"}, aboveCluster...), nil, "an engine doesn't know what a node does with it"},
 	{"cluster/backup", ours, nil, "a file doesn't know what is in it"},
 	{"cluster/durable", ours, nil, "files are files, whoever writes them"},
 	{"cluster/text", ours, nil, "text is text, whoever reads it"},
@@ -146,7 +147,7 @@ var worldly = []string{"crypto/rand", "math/rand", "math/rand/v2", "os", "net", 
 // direct are rules for a package's own imports, which are named exactly.
 var direct = []rule{
 	{
-		"cluster",
+		"cluster/engine",
 		[]string{"cluster/account", "hsm"},
 		nil,
 		"an engine knows commands and entries, not what they mean; machine has only the interfaces between them",

@@ -6,7 +6,7 @@
 //
 // About is JSON that everybody can read: see [About]. The file key is encrypted with ChaCha20-Poly1305. The key for that is a MAC of
 // the first line, so nobody can change About either. The MAC needs the binding key, which never changes, and About.Seed, which is
-// sealed under the wrapping key. So a module that didn't get a new version of that key opens no later backup. Package cluster says
+// sealed under the wrapping key. So a module that didn't get a new version of that key opens no later backup. Package engine says
 // what is in the file.
 //
 // This package is a part of the server, and isn't meant to be imported by other programs.

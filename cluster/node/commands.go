@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -287,9 +287,9 @@ func (n *Node) CommitCluster(ctx context.Context, cmd machine.Command) (int64, e
 
 // proposeEncoded commits a command. All commands of a node go through here, but for raising the feature level
 // and signing a checkpoint. So no other is decided by the rules of a level below the floor.
-func (n *Node) proposeEncoded(ctx context.Context, command []byte) (cluster.Result, error) {
+func (n *Node) proposeEncoded(ctx context.Context, command []byte) (engine.Result, error) {
 	if err := n.CheckFloor(); err != nil {
-		return cluster.Result{}, err
+		return engine.Result{}, err
 	}
 
 	committed, err := n.Engine.Propose(ctx, command)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/hsm"
 )
 
@@ -88,9 +88,9 @@ func (e *InvalidError) Error() string { return fmt.Sprintf("%s: %s", e.Field, e.
 // translateEngineError translates the two classes of an engine's errors into ErrUnavailable and ErrUnknown.
 func translateEngineError(err error) error {
 	switch {
-	case errors.Is(err, cluster.ErrNoEffect):
+	case errors.Is(err, engine.ErrNoEffect):
 		return fmt.Errorf("%w: %w", err, ErrUnavailable)
-	case errors.Is(err, cluster.ErrUnknown):
+	case errors.Is(err, engine.ErrUnknown):
 		return fmt.Errorf("%w: %w", err, ErrUnknown)
 	}
 	return err

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 )
@@ -37,7 +37,7 @@ const (
 // webhookProbes is what a node has found out about webhooks.
 type webhookProbes struct {
 	results map[webhookKey]probeStreak // of probeWebhooks's goroutine alone
-	report  atomic.Pointer[cluster.Fitness]
+	report  atomic.Pointer[engine.Fitness]
 }
 
 // probeStreak counts the probes of a webhook that had the same outcome.
@@ -66,14 +66,14 @@ func parseWebhookKey(name string) webhookKey {
 	return webhookKey{tenant, machine.ParseDestination(destination)}
 }
 
-// Fitness describes this node's module and webhooks, for cluster.Config.
-func (n *Node) Fitness() (f cluster.Fitness) {
+// Fitness describes this node's module and webhooks, for engine.Config.
+func (n *Node) Fitness() (f engine.Fitness) {
 	if report := n.probes.report.Load(); report != nil {
 		f = *report
 	}
 
 	module := n.Pool.State()
-	f.Module = cluster.Latency{Usual: module.Command, Worst: max(module.Command, module.Check)}
+	f.Module = engine.Latency{Usual: module.Command, Worst: max(module.Command, module.Check)}
 	return f
 }
 
@@ -116,7 +116,7 @@ func readOldestNotices(s machine.State) (map[webhookKey]time.Time, error) {
 }
 
 // listBlockedWebhooks returns those that any member can't deliver to, including this node.
-func listBlockedWebhooks(status cluster.Status) (blocked []webhookKey) {
+func listBlockedWebhooks(status engine.Status) (blocked []webhookKey) {
 	for _, m := range status.Members {
 		if m.Fitness == nil {
 			continue
@@ -191,19 +191,19 @@ func findFirstHop(address string) (string, error) {
 }
 
 // summariseProbes lists the webhooks with a backlog first, because the engine passes on only a few.
-func summariseProbes(results map[webhookKey]probeStreak, hasBacklog func(webhookKey) bool) *cluster.Fitness {
+func summariseProbes(results map[webhookKey]probeStreak, hasBacklog func(webhookKey) bool) *engine.Fitness {
 	keys := slices.SortedFunc(maps.Keys(results), func(a, b webhookKey) int {
 		return cmp.Or(cmp.Compare(oneIf(hasBacklog(b)), oneIf(hasBacklog(a))), cmp.Compare(a.String(), b.String()))
 	})
 
-	var report cluster.Fitness
+	var report engine.Fitness
 	for _, k := range keys {
 		switch streak := results[k]; {
 		case streak.count < probesToCount:
 		case streak.err == nil:
 			report.Open = append(report.Open, k.String())
 		default:
-			blocked := cluster.BlockedWebhook{Name: k.String(), Reason: streak.err.Error(), HasBacklog: hasBacklog(k)}
+			blocked := engine.BlockedWebhook{Name: k.String(), Reason: streak.err.Error(), HasBacklog: hasBacklog(k)}
 			report.Blocked = append(report.Blocked, blocked)
 		}
 	}

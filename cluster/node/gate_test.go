@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -105,13 +105,13 @@ func TestGateRefusesAFlood(t *testing.T) {
 
 // cutOff is a node that doesn't hear its leader.
 type cutOff struct {
-	cluster.Engine
+	engine.Engine
 	Members
 }
 
 func (cutOff) ClockError() error          { return nil }
 func (cutOff) HearsLeader() bool          { return false }
-func (cutOff) Sync(context.Context) error { return cluster.ErrNoEffect }
+func (cutOff) Sync(context.Context) error { return engine.ErrNoEffect }
 
 // TestANodeThatIsCutOffComparesNoCodes: it knows old counters, and its module would count right codes as wrong ones.
 func TestANodeThatIsCutOffComparesNoCodes(t *testing.T) {

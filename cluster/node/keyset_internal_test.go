@@ -6,19 +6,19 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
 // applyingEngine is in the middle of a batch of commands: Get has a record, and views are still empty.
 type applyingEngine struct {
-	cluster.Engine
+	engine.Engine
 	record []byte
 }
 
-func (e applyingEngine) Get([]byte) ([]byte, error)             { return e.record, nil }
-func (applyingEngine) View(fn func(cluster.Reader) error) error { return fn(emptyState{}) }
+func (e applyingEngine) Get([]byte) ([]byte, error)            { return e.record, nil }
+func (applyingEngine) View(fn func(engine.Reader) error) error { return fn(emptyState{}) }
 
 type emptyState struct{}
 

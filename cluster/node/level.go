@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -182,7 +182,7 @@ func (n *Node) raiseLevel(ctx context.Context, current uint32, members []machine
 //
 // A member that is down may come back with any program, so a level above the floor waits for it. The floor doesn't,
 // because only nodes that serve can remove a dead member. It needs a majority, and no member with an older program.
-func findReachableLevel(members []machine.Member, status cluster.Status) uint32 {
+func findReachableLevel(members []machine.Member, status engine.Status) uint32 {
 	if !status.HasQuorum {
 		return 0
 	}
@@ -207,8 +207,8 @@ func findReachableLevel(members []machine.Member, status cluster.Status) uint32 
 }
 
 // findReportedLevel returns the highest level that a member's program knows. The oldest programs answer without one.
-func findReportedLevel(status cluster.Status, id string) (level uint32, hasAnswered bool) {
-	i := slices.IndexFunc(status.Members, func(m cluster.MemberStatus) bool { return m.ID == id })
+func findReportedLevel(status engine.Status, id string) (level uint32, hasAnswered bool) {
+	i := slices.IndexFunc(status.Members, func(m engine.MemberStatus) bool { return m.ID == id })
 	if i < 0 {
 		return 0, false
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
@@ -44,7 +44,7 @@ func TestNodeAtTheFloorServesAndRefusesOnlyWhatNeedsTheNewestLevel(t *testing.T)
 // anotherLeader reports that another node leads, which never proposes anything.
 type anotherLeader struct{ node.Members }
 
-func (m anotherLeader) Status() cluster.Status {
+func (m anotherLeader) Status() engine.Status {
 	status := m.Members.Status()
 	status.Leader = "n2"
 	return status

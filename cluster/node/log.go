@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/index"
 	"strongroom.internal/cluster/audit/tiles"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -317,7 +317,7 @@ func translateLogError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, cluster.ErrNoTree), errors.Is(err, tiles.ErrNoTile):
+	case errors.Is(err, engine.ErrNoTree), errors.Is(err, tiles.ErrNoTile):
 		return ErrNotFound
 	case errors.Is(err, tiles.ErrPruned):
 		return ErrPruned

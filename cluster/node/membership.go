@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -161,7 +161,7 @@ func (n *Node) reconcileRaftMembers(ctx context.Context) error {
 	if status.Leader != n.NodeID {
 		return nil
 	}
-	inRaft := make(map[string]cluster.Member, len(status.Members))
+	inRaft := make(map[string]engine.Member, len(status.Members))
 	for _, m := range status.Members {
 		inRaft[m.ID] = m.Member
 	}

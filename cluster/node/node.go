@@ -15,10 +15,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -28,7 +28,7 @@ type Members interface {
 	AddNode(ctx context.Context, id, addr string) error
 	// RemoveNode ends a membership. Repeating it is harmless.
 	RemoveNode(ctx context.Context, id string) error
-	Status() cluster.Status
+	Status() engine.Status
 	// SignState has the newest marked state signed by this node, unless that was done.
 	SignState(sign func(text []byte) ([]byte, error)) error
 	// Exchange tells all other members something, and returns what each of them has said last. It goes from node to node, and
@@ -50,7 +50,7 @@ type Config struct {
 	Pool   Module
 	// Queue is that of a TPM, if the engine shares it. Otherwise New makes one. It stays nil for other modules.
 	Queue   *ModuleQueue
-	Engine  cluster.Engine
+	Engine  engine.Engine
 	Members Members
 	// Body writes a notice as the receiver of a webhook reads it, and the reader of a stream. It must not keep the secret,
 	// and its errors must not have it.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
@@ -66,19 +66,19 @@ func (r *rig) wait(d time.Duration) { r.ahead.Add(int64(d)) }
 // lossy is an engine that loses some commands, like a leader that dies before it proposes them. Reads come late:
 // by then the state may have changed.
 type lossy struct {
-	cluster.Engine
+	engine.Engine
 	lose atomic.Pointer[func(command []byte) bool]
 }
 
-func (l *lossy) View(fn func(cluster.Reader) error) error {
+func (l *lossy) View(fn func(engine.Reader) error) error {
 	err := l.Engine.View(fn)
 	time.Sleep(20 * time.Millisecond)
 	return err
 }
 
-func (l *lossy) Propose(ctx context.Context, command []byte) (cluster.Result, error) {
+func (l *lossy) Propose(ctx context.Context, command []byte) (engine.Result, error) {
 	if lose := l.lose.Load(); lose != nil && (*lose)(command) {
-		return cluster.Result{}, cluster.ErrNoEffect
+		return engine.Result{}, engine.ErrNoEffect
 	}
 	return l.Engine.Propose(ctx, command)
 }

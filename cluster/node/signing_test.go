@@ -11,11 +11,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/tiles"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -40,8 +40,8 @@ func (intended) Scan(_, _ []byte, _ func(key, value []byte) bool) error { return
 
 // lagging is an engine whose state is behind until Sync.
 type lagging struct {
-	cluster.Engine
-	behind, current cluster.Reader
+	engine.Engine
+	behind, current engine.Reader
 	synced          bool
 	proposed        int
 
@@ -51,18 +51,18 @@ type lagging struct {
 
 func (l *lagging) Sync(context.Context) error { l.synced = true; return nil }
 
-func (l *lagging) View(fn func(cluster.Reader) error) error {
+func (l *lagging) View(fn func(engine.Reader) error) error {
 	if l.synced {
 		return fn(l.current)
 	}
 	return fn(l.behind)
 }
 
-func (l *lagging) Log() cluster.Log { return held{store: l.store, has: l.has} }
+func (l *lagging) Log() engine.Log { return held{store: l.store, has: l.has} }
 
 // held is the log of two trees, each of the same entries.
 type held struct {
-	cluster.Log
+	engine.Log
 	store *tiles.Store
 	has   int64 // entries that are on the node
 }
@@ -81,17 +81,17 @@ func (h held) Tree(string) (*tiles.Reader, error) {
 func (h held) Heads() ([]audit.Head, error) { return []audit.Head{{Tree: "2026", Size: heldSize}}, nil }
 
 // Propose is of a cluster that has no majority for anything.
-func (l *lagging) Propose(context.Context, []byte) (cluster.Result, error) {
+func (l *lagging) Propose(context.Context, []byte) (engine.Result, error) {
 	l.proposed++
-	return cluster.Result{}, nil
+	return engine.Result{}, nil
 }
 
 // TestWaitingForACheckpointAsksForOneNowAndThen: not each time that each of those who wait looks.
 func TestWaitingForACheckpointAsksForOneNowAndThen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := intended{Tree: "2026", Size: 5, Time: account.Time(time.Now().UnixMilli())}
-		engine := &lagging{behind: state}
-		s := &Node{Config: Config{Engine: engine, Now: time.Now}}
+		laggard := &lagging{behind: state}
+		s := &Node{Config: Config{Engine: laggard, Now: time.Now}}
 		s.level.hasReachedFloor.Store(true)
 		for _, tc := range []struct {
 			wait time.Duration
@@ -103,11 +103,11 @@ func TestWaitingForACheckpointAsksForOneNowAndThen(t *testing.T) {
 			if !errors.Is(err, ErrUnavailable) {
 				t.Errorf("%v, want ErrUnavailable", err)
 			}
-			if engine.proposed > tc.most {
-				t.Errorf("an intent waits for its majority, and within %v %d others were proposed", tc.wait, engine.proposed)
+			if laggard.proposed > tc.most {
+				t.Errorf("an intent waits for its majority, and within %v %d others were proposed", tc.wait, laggard.proposed)
 			}
 		}
-		if engine.proposed == 0 {
+		if laggard.proposed == 0 {
 			t.Error("another intent was due, and nobody proposed it")
 		}
 	})
@@ -119,7 +119,7 @@ type leading struct{ Members }
 func (leading) Backup(context.Context, int64, func(backup.About) (io.WriteCloser, error)) error {
 	return errors.ErrUnsupported
 }
-func (leading) Status() cluster.Status                       { return cluster.Status{Leader: "n1"} }
+func (leading) Status() engine.Status                        { return engine.Status{Leader: "n1"} }
 func (leading) ClockError() error                            { return nil }
 func (leading) SignState(func([]byte) ([]byte, error)) error { return nil }
 
@@ -132,10 +132,10 @@ func (*forgetful) Last() (SignedHead, error) { return SignedHead{}, errors.New("
 func TestALeaderThatCantSignAsksTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := intended{Tree: "2026", Size: 5, Time: account.Time(time.Now().UnixMilli())}
-		engine := &lagging{behind: state}
+		laggard := &lagging{behind: state}
 		s := &Node{Config: Config{
 			Hooks:  SetHooks(nil),
-			NodeID: "n1", Engine: engine, Members: leading{}, Memory: &forgetful{}, Now: time.Now, Log: hclog.NewNullLogger(),
+			NodeID: "n1", Engine: laggard, Members: leading{}, Memory: &forgetful{}, Now: time.Now, Log: hclog.NewNullLogger(),
 		}}
 		s.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
 		s.level.hasReachedFloor.Store(true)
@@ -144,7 +144,7 @@ func TestALeaderThatCantSignAsksTheOthers(t *testing.T) {
 		if err := s.runLogSigning(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if engine.proposed == 0 {
+		if laggard.proposed == 0 {
 			t.Error("it asked for nothing, because it can't sign itself")
 		}
 	})
@@ -162,13 +162,13 @@ func TestALeaderWithASlowModuleAsksForCheckpointsLessOften(t *testing.T) {
 		{600 * time.Millisecond, 5 * time.Second, 1},
 	} {
 		last := intended{Tree: "2026", Size: 5, Published: true, Time: account.Time(now.Add(-tc.sinceLast).UnixMilli())}
-		engine := &lagging{behind: last}
-		leader := &Node{Config: Config{NodeID: "n1", Engine: engine, Members: leading{}, Now: func() time.Time { return now }}}
+		laggard := &lagging{behind: last}
+		leader := &Node{Config: Config{NodeID: "n1", Engine: laggard, Members: leading{}, Now: func() time.Time { return now }}}
 		leader.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
 		leader.level.hasReachedFloor.Store(true)
 		leader.checkpointSigningTook = tc.signingTook
-		if err := leader.proposeCheckpointAsLeader(t.Context()); err != nil || engine.proposed != tc.wantProposed {
-			t.Errorf("%+v: %d proposed, %v", tc, engine.proposed, err)
+		if err := leader.proposeCheckpointAsLeader(t.Context()); err != nil || laggard.proposed != tc.wantProposed {
+			t.Errorf("%+v: %d proposed, %v", tc, laggard.proposed, err)
 		}
 	}
 }
@@ -219,8 +219,8 @@ func TestWhatIsSigned(t *testing.T) {
 				t.Fatal(err)
 			}
 			noted := &slate{tc.signed}
-			engine := &lagging{behind: with(tc.now), current: with(tc.later), store: store, has: tc.has}
-			s := &Node{Config: Config{Engine: engine, Memory: noted}}
+			laggard := &lagging{behind: with(tc.now), current: with(tc.later), store: store, has: tc.has}
+			s := &Node{Config: Config{Engine: laggard, Memory: noted}}
 			may, err := s.checkAndPersistHead(t.Context(), tc.now)
 			if may != tc.may || !errors.Is(err, tc.err) {
 				t.Errorf("%v, %v; want %v, %v", may, err, tc.may, tc.err)

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
@@ -40,7 +40,7 @@ func TestANodeSignsItsState(t *testing.T) {
 		}
 		return nil
 	})
-	err := n.Raft.View(func(r cluster.Reader) error {
+	err := n.Raft.View(func(r engine.Reader) error {
 		signers, err := (&machine.Machine{}).StateSigners(r)
 		if err != nil {
 			return err

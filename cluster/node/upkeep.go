@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/hsm"
 )
 
@@ -179,5 +179,5 @@ func isReportedElsewhere(err error) bool {
 	if slices.ContainsFunc([]error{hsm.ErrFull, hsm.ErrBusy, hsm.ErrSession}, isCause) {
 		return false
 	}
-	return slices.ContainsFunc([]error{ErrUnavailable, cluster.ErrNoEffect, cluster.ErrUnknown, hsm.ErrGone}, isCause)
+	return slices.ContainsFunc([]error{ErrUnavailable, engine.ErrNoEffect, engine.ErrUnknown, hsm.ErrGone}, isCause)
 }

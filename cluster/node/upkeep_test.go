@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/hsm"
 )
 
@@ -31,7 +31,7 @@ func TestUpkeepReportsOnlyLastingFailures(t *testing.T) {
 		"twice, and slowly":    {[]error{broken, broken}, time.Hour, false},
 		"now and then":         {[]error{broken, broken, nil, broken, broken}, time.Minute, false},
 		"over":                 {append(thrice(broken), nil), time.Minute, false},
-		"no quorum":            {thrice(translateEngineError(cluster.ErrNoEffect)), time.Minute, false},
+		"no quorum":            {thrice(translateEngineError(engine.ErrNoEffect)), time.Minute, false},
 		"no module":            {thrice(ModuleError("storing", hsm.ErrGone)), time.Minute, false},
 		"has its own message":  {thrice(errors.Join(reportedError{broken})), time.Minute, false},
 	} {

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -32,7 +32,7 @@ type leaderContact struct {
 	stampedTerm uint64
 }
 
-// markHeard records that the node has a leader, which may be itself. sinceBoot is cluster.SinceBoot. The caller holds mu.
+// markHeard records that the node has a leader, which may be itself. sinceBoot is engine.SinceBoot. The caller holds mu.
 func (c *leaderContact) markHeard(now account.Time, sinceBoot time.Duration) {
 	isSilenceLong := time.Since(c.heardAt) >= minOutage
 	hasSlept := !isSilenceLong && sinceBoot-c.heardSinceBoot >= minOutage
@@ -80,7 +80,7 @@ func (n *Node) findDueTimestamp() (*machine.Timestamp, error) {
 	contact, now, raft := &n.contact, n.Time(), n.Members.Status()
 	contact.mu.Lock()
 	defer contact.mu.Unlock()
-	contact.markHeard(now, cluster.SinceBoot())
+	contact.markHeard(now, engine.SinceBoot())
 
 	if raft.Leader != n.NodeID {
 		if contact.isRecorded {
@@ -112,6 +112,6 @@ func (n *Node) ExtendUptime(uptime machine.Uptime, now account.Time) machine.Upt
 	n.contact.mu.Lock()
 	defer n.contact.mu.Unlock()
 
-	n.contact.markHeard(now, cluster.SinceBoot())
+	n.contact.markHeard(now, engine.SinceBoot())
 	return n.contact.extendUptime(uptime, term, now)
 }

@@ -7,15 +7,15 @@ import (
 	"fmt"
 	"time"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 )
 
 // View reads from this node's state, which may be behind the cluster's.
 func View[T any](n *Node, read func(machine.State) (T, error)) (v T, err error) {
-	err = n.Engine.View(func(r cluster.Reader) error {
+	err = n.Engine.View(func(r engine.Reader) error {
 		v, err = read(machine.State{Reader: r})
 		return err
 	})
@@ -31,7 +31,7 @@ type newestReader struct{ node *Node }
 func (r newestReader) Get(key []byte) ([]byte, error) { return r.node.Engine.Get(key) }
 
 func (r newestReader) Scan(prefix, from []byte, fn func(key, value []byte) bool) error {
-	return r.node.Engine.View(func(v cluster.Reader) error { return v.Scan(prefix, from, fn) })
+	return r.node.Engine.View(func(v engine.Reader) error { return v.Scan(prefix, from, fn) })
 }
 
 // Sync returns when this node's state has all that was committed before the call: what is read then is linearizable.

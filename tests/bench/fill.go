@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/clustertest"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/hsm/otp"
@@ -23,9 +23,9 @@ import (
 // no module sealed. Nobody verifies these accounts; they are there to be in the way.
 func fill(ctx context.Context, c *firmwaresim.Chassis, n int) error {
 	authority := clustertest.NewAuthority()
-	config := engine(authority, c.ID(), filepath.Join(c.DataDir(), "cluster"), &machine.Machine{})
+	config := engineConfig(authority, c.ID(), filepath.Join(c.DataDir(), "cluster"), &machine.Machine{})
 	config.Listen, config.Advertise = c.ClusterAddr(), c.ClusterAddr()
-	node, err := cluster.Open(ctx, config)
+	node, err := engine.Open(ctx, config)
 	if err != nil {
 		return fmt.Errorf("opening the engine of %s: %w", c.ID(), err)
 	}
@@ -33,7 +33,7 @@ func fill(ctx context.Context, c *firmwaresim.Chassis, n int) error {
 		return err
 	}
 	var level machine.Level
-	err = node.View(func(r cluster.Reader) (err error) {
+	err = node.View(func(r engine.Reader) (err error) {
 		level, err = machine.State{Reader: r}.Level()
 		return err
 	})
@@ -70,7 +70,7 @@ func fill(ctx context.Context, c *firmwaresim.Chassis, n int) error {
 // levelEnrolCreatesAccount is the feature level from which one command makes an account with its credential.
 const levelEnrolCreatesAccount = 4
 
-func fillOne(ctx context.Context, node *cluster.Raft, i int64, isOneCommand bool) error {
+func fillOne(ctx context.Context, node *engine.Raft, i int64, isOneCommand bool) error {
 	command := account.Command{
 		Time: account.Time(time.Now().UnixMilli()), Tenant: benchTenant, Account: fmt.Sprintf("f%07d", i),
 		Actor: "spiffe://" + benchDomain + "/operator/bench", Salt: random(account.SaltSize), Node: "n1", Module: "none",
@@ -90,7 +90,7 @@ func fillOne(ctx context.Context, node *cluster.Raft, i int64, isOneCommand bool
 }
 
 // commitOrFail commits a command. Any other outcome than Done is an error.
-func commitOrFail(ctx context.Context, node *cluster.Raft, command *account.Command) error {
+func commitOrFail(ctx context.Context, node *engine.Raft, command *account.Command) error {
 	committed, err := node.Propose(ctx, machine.EncodeAccount(command))
 	var result account.Result
 	if err == nil {

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/clustertest"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/hsmtest/softhsm"
 	"strongroom.internal/hsm/pkcs11"
@@ -84,8 +84,8 @@ type echo struct{}
 
 func (echo) Check([]byte, string, int64) error { return nil }
 
-func (echo) Apply(tx cluster.Tx, command []byte) (cluster.Applied, error) {
-	return cluster.Applied{
+func (echo) Apply(tx engine.Tx, command []byte) (engine.Applied, error) {
+	return engine.Applied{
 		Entries: []*audit.Entry{{Operation: "bench", Outcome: "done"}},
 		Finish: func(int64) []byte {
 			tx.Set(command[:16], command)
@@ -97,7 +97,7 @@ func (echo) Apply(tx cluster.Tx, command []byte) (cluster.Applied, error) {
 // floorRaft measures commits of 300 bytes on three nodes in this process, over mutual TLS, with fsync.
 func floorRaft(ctx context.Context, dir string) error {
 	authority := clustertest.NewAuthority()
-	var nodes []*cluster.Raft
+	var nodes []*engine.Raft
 	defer func() {
 		for i := len(nodes) - 1; i >= 0; i-- {
 			_ = nodes[i].Close(context.WithoutCancel(ctx))
@@ -108,11 +108,11 @@ func floorRaft(ctx context.Context, dir string) error {
 		if err != nil {
 			return err
 		}
-		config := engine(authority, fmt.Sprintf("n%d", i+1), filepath.Join(dir, fmt.Sprint(i)), echo{})
+		config := engineConfig(authority, fmt.Sprintf("n%d", i+1), filepath.Join(dir, fmt.Sprint(i)), echo{})
 		config.Listener = listener
-		open := func() (*cluster.Raft, error) { return cluster.OpenJoining(ctx, config) }
+		open := func() (*engine.Raft, error) { return engine.OpenJoining(ctx, config) }
 		if i == 0 {
-			open = func() (*cluster.Raft, error) { return cluster.Create(config) }
+			open = func() (*engine.Raft, error) { return engine.Create(config) }
 		}
 		node, err := open()
 		if err != nil {
@@ -144,16 +144,16 @@ func floorRaft(ctx context.Context, dir string) error {
 	return nil
 }
 
-func awaitLeader(ctx context.Context, node *cluster.Raft) error {
+func awaitLeader(ctx context.Context, node *engine.Raft) error {
 	return await(ctx, 20*time.Millisecond, func() error { return node.Sync(ctx) })
 }
 
 const benchDomain = clustertest.TrustDomain
 
 // engine configures a node that this process runs itself.
-func engine(a *clustertest.Authority, id, dir string, machine cluster.Machine) cluster.Config {
+func engineConfig(a *clustertest.Authority, id, dir string, machine engine.Machine) engine.Config {
 	certificate := a.Node(id)
-	return cluster.Config{
+	return engine.Config{
 		NodeID: id, DataDir: dir, TrustDomain: benchDomain, Roots: a.Roots(), Machine: machine,
 		Certificate: func() (*tls.Certificate, error) { return certificate, nil },
 	}

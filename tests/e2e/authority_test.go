@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
@@ -56,7 +56,7 @@ func TestAuthorityOfAnOldClusterOutlivesItsFirstCertificate(t *testing.T) {
 	// By then the node's own certificate has expired too. Operators still have the old file.
 	rig.Check(t, n1.PowerOff())
 	n1.SetEnv("STRONGROOM_AHEAD=" + time.Until(later).String())
-	rig.Check(t, cluster.ConfirmClock(filepath.Join(n1.DataDir(), "cluster"), later))
+	rig.Check(t, engine.ConfirmClock(filepath.Join(n1.DataDir(), "cluster"), later))
 	config, err := operator.TLS()
 	rig.Check(t, err)
 	config.Time = func() time.Time { return later.Add(time.Hour) }

@@ -16,7 +16,7 @@ import (
 )
 
 // killedRacks pins each archive of three nodes that were killed, with the time at which it runs.
-// TestRecordedLogsReplay in package cluster shows that each node has committed entries that its state lacks.
+// TestRecordedLogsReplay in package engine shows that each node has committed entries that its state lacks.
 var killedRacks = map[string]struct{ recordedAt, sha256 string }{
 	"killed-1.5.0.tar.gz":  {"2027-01-06T06:18:00Z", "4e98e55804913a1f8fa23de48d9f7ac76dcd6958ed3dbcb722ef1ce00ed96e0f"},
 	"killed-1.10.0.tar.gz": {"2027-01-06T06:18:00Z", "ba1fc9a21cf963afd2b456c49f92fa093d1a88176d02f97b76a4c87f85484f15"},

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
@@ -75,8 +75,8 @@ func stepClock(t *testing.T, r *rig.Rack, by time.Duration) {
 	rig.AdvanceClock(t, by)
 
 	dir, now := filepath.Join(r.Chassis[0].DataDir(), "cluster"), time.Now()
-	rig.Check(t, cluster.ConfirmClock(dir, now))
-	_, err := cluster.AwaitClock(rig.Deadline(t, rig.Patience), dir, now)
+	rig.Check(t, engine.ConfirmClock(dir, now))
+	_, err := engine.AwaitClock(rig.Deadline(t, rig.Patience), dir, now)
 	rig.Check(t, err)
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // recordedLogs pins the SHA-256 of each archive that has only a node's state and its complete Raft log.
-// TestRecordedLogsReplay in package cluster replays them.
+// TestRecordedLogsReplay in package engine replays them.
 var recordedLogs = map[string]string{
 	"log-1.9.0.tar.gz":  "12e3a16e25235d6099b81aaf2f27b66cdeebf300553fc6fe2eca81d3bfb877c5",
 	"log-1.10.0.tar.gz": "514d7c55f08c7f3159e4b0b45e658cc988dc9e4d3544153c11e46ce474874257",

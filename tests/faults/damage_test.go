@@ -21,7 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
@@ -107,7 +107,7 @@ func newCrashedNode(t *testing.T) *crashedNode {
 	r := rig.OpenCopy(t)
 	n, x := &crashedNode{Chassis: r.Chassis[0], rack: r, intactDir: t.TempDir()}, r.Tenant(t)
 	rig.ReplaceInSettings(t, r.Dir(), "[cluster]\n", "[cluster]\nheartbeat = \"100ms\"\n")
-	rig.Check(t, cluster.ConfirmClock(onDisk(n.Chassis), time.Now()))
+	rig.Check(t, engine.ConfirmClock(onDisk(n.Chassis), time.Now()))
 	for r.Head(t) < 260 { // a bundle of the audit log
 		x.Person().Import()
 	}

@@ -74,7 +74,7 @@ func signatures(t *testing.T, c *firmwaresim.Chassis) (all []signature) {
 	for i := first; i <= last; i++ {
 		var l raft.Log
 		rig.Check(t, w.GetLog(i, &l))
-		if l.Type == raft.LogCommand && l.Data[0] == 1 { // a batch, and not padding: cluster/batch.go has the format
+		if l.Type == raft.LogCommand && l.Data[0] == 1 { // a batch, and not padding: cluster/engine/batch.go has the format
 			all = append(all, signaturesIn(t, l.Data[1:])...)
 		}
 	}

@@ -40,7 +40,7 @@ func runSchedules(ctx context.Context, o options) (string, error) {
 	for range runtime.NumCPU() {
 		workers.Go(func() {
 			for seed := range seeds {
-				said, passed, err := goTest{pkg: "./cluster", name: "TestSchedules", patience: time.Hour, env: []string{
+				said, passed, err := goTest{pkg: "./cluster/engine", name: "TestSchedules", patience: time.Hour, env: []string{
 					"GOMAXPROCS=1", fmt.Sprint("STRONGROOM_SEED=", seed), fmt.Sprint("STRONGROOM_SCHEDULES=", min(batch, o.schedules+1-seed)),
 				}}.run(ctx)
 				var n [3]int
@@ -77,7 +77,7 @@ func runSchedules(ctx context.Context, o options) (string, error) {
   never knows of fewer codes than were answered. In the end, all nodes have the same state and the same log, and the log has
   every answer at the place that the answer named. Then people can sign in at once.
 
-`+"`STRONGROOM_SEED=7 STRONGROOM_SCHEDULES=1 go test ./cluster -run TestSchedules`"+` runs one schedule again. The faults come at the same
+`+"`STRONGROOM_SEED=7 STRONGROOM_SCHEDULES=1 go test ./cluster/engine -run TestSchedules`"+` runs one schedule again. The faults come at the same
 times. What happens at one moment can come in another order.
 `, o.schedules, total[0], total[1], total[2]), errors.Join(wrong...)
 }
@@ -92,7 +92,7 @@ const networkFaultSeconds = 200
 func runNetwork(ctx context.Context, _ options) (string, error) {
 	const test = "TestPeopleSignInThoughANodeHasABadNetwork"
 	said, passed, err := goTest{
-		pkg: "./cluster", name: test, patience: 30 * time.Minute, env: []string{fmt.Sprint("STRONGROOM_FAULT_SECONDS=", networkFaultSeconds)},
+		pkg: "./cluster/engine", name: test, patience: 30 * time.Minute, env: []string{fmt.Sprint("STRONGROOM_FAULT_SECONDS=", networkFaultSeconds)},
 	}.run(ctx)
 	results := networkResult.FindAllStringSubmatch(said, -1)
 	if err == nil && (!passed || len(results) == 0) {
@@ -129,7 +129,7 @@ var processes = []struct {
 		{"The process with the module dies, and is started again", "TestAModuleThatDiesIsStartedAgain"},
 		{"All nodes are lost. The cluster comes back from a backup, and no code works twice", "TestTheClusterComesBackFromABackup"},
 	}},
-	{"./cluster", [][2]string{
+	{"./cluster/engine", [][2]string{
 		{"The disk of the leader fails or hangs. Nothing that was answered is lost", "TestLeaderDisk"},
 		{"Leaders are cut off and crash. Reads and writes are one history (porcupine)", "TestConformance"},
 	}},

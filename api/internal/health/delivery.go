@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -71,7 +71,7 @@ func (f *facts) explainBacklog(w waitingNotices) (t wire.Trouble) {
 // receiver is at fault.
 func findBlockedWebhooks(f *facts) (all []wire.Trouble) {
 	for _, blocked := range f.ownFitness().Blocked {
-		isOpenElsewhere := f.hasMember(func(other *cluster.Fitness) bool { return slices.Contains(other.Open, blocked.Name) })
+		isOpenElsewhere := f.hasMember(func(other *engine.Fitness) bool { return slices.Contains(other.Open, blocked.Name) })
 		all = append(all, f.warnOfNodeIf(isOpenElsewhere, wire.Trouble{
 			Subject: blocked.Name,
 			Text:    fmt.Sprintf("it can't deliver to the webhook %s, although another node can: %s", blocked.Name, blocked.Reason),

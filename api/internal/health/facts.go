@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -19,7 +19,7 @@ type facts struct {
 	node.Outlook
 	now       time.Time
 	node      string
-	members   []cluster.MemberStatus
+	members   []engine.MemberStatus
 	epoch     account.Epoch
 	clients   []clientFacts
 	refused   []refusedKey
@@ -60,13 +60,13 @@ type clientFacts struct {
 //
 // It reads this node's state, without asking the others: operators need the answer most when there is no quorum.
 func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, guessedTenants int) (_ []wire.Trouble, err error) {
-	engine := m.node.Members.Status()
+	raftStatus := m.node.Members.Status()
 	f := &facts{
-		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
-		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, minFreeBytes: engine.MinFreeBytes, refused: m.refused.list(),
+		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: raftStatus.ClockSteps,
+		freeBytes: raftStatus.FreeBytes, diskBytes: raftStatus.DiskBytes, minFreeBytes: raftStatus.MinFreeBytes, refused: m.refused.list(),
 		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
 		upkeep: status.UpkeepFailures, overload: m.node.Queue.RecentOverload(),
-		hasTPM: status.Info.Kind == "tpm", members: engine.Members,
+		hasTPM: status.Info.Kind == "tpm", members: raftStatus.Members,
 	}
 	if faults := m.machineFaults.Load(); faults != nil {
 		f.machineFaults = *faults

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/node"
 )
 
@@ -14,7 +14,7 @@ import (
 // part even if that part keeps the node from answering.
 func (m *Monitor) DescribeContacts(status *node.ClusterStatus) map[string]*wire.NodeContact {
 	members, contacts := m.node.Members.Status().Members, map[string]*wire.NodeContact{}
-	i := slices.IndexFunc(members, func(member cluster.MemberStatus) bool { return member.ID == status.Node })
+	i := slices.IndexFunc(members, func(member engine.MemberStatus) bool { return member.ID == status.Node })
 	if i < 0 {
 		return nil // this node is no member
 	}
@@ -33,22 +33,22 @@ func (m *Monitor) DescribeContacts(status *node.ClusterStatus) map[string]*wire.
 	return contacts
 }
 
-// fitnessCauses are those whose rules need only a node's cluster.Fitness.
+// fitnessCauses are those whose rules need only a node's engine.Fitness.
 var fitnessCauses = []string{"webhook-blocked", "disk-slow", "module-slow"}
 
 // ownFitness returns that of f.node, or the zero value if it isn't known.
-func (f *facts) ownFitness() *cluster.Fitness {
+func (f *facts) ownFitness() *engine.Fitness {
 	for _, m := range f.members {
 		if m.ID == f.node && m.Fitness != nil {
 			return m.Fitness
 		}
 	}
-	return &cluster.Fitness{}
+	return &engine.Fitness{}
 }
 
 // hasMember reports whether the Fitness of any member fits.
-func (f *facts) hasMember(fits func(*cluster.Fitness) bool) bool {
-	return slices.ContainsFunc(f.members, func(m cluster.MemberStatus) bool { return m.Fitness != nil && fits(m.Fitness) })
+func (f *facts) hasMember(fits func(*engine.Fitness) bool) bool {
+	return slices.ContainsFunc(f.members, func(m engine.MemberStatus) bool { return m.Fitness != nil && fits(m.Fitness) })
 }
 
 func checkDiskLatency(f *facts) []wire.Trouble {

@@ -5,41 +5,41 @@ import (
 	"testing"
 	"time"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
 
 func TestSlowPartIsNamedWithItsTime(t *testing.T) {
 	const ms = time.Millisecond
-	latency := func(usual, worst time.Duration) cluster.Latency { return cluster.Latency{Usual: usual, Worst: worst} }
-	healthy := cluster.Fitness{Disk: latency(ms, ms), Module: latency(4*ms, 100*ms)}
-	blocked := cluster.Fitness{Blocked: []cluster.BlockedWebhook{{Name: "acme/gateway", Reason: "too many open files"}}}
+	latency := func(usual, worst time.Duration) engine.Latency { return engine.Latency{Usual: usual, Worst: worst} }
+	healthy := engine.Fitness{Disk: latency(ms, ms), Module: latency(4*ms, 100*ms)}
+	blocked := engine.Fitness{Blocked: []engine.BlockedWebhook{{Name: "acme/gateway", Reason: "too many open files"}}}
 
 	for name, c := range map[string]struct {
-		own, other cluster.Fitness
+		own, other engine.Fitness
 		want       string // the cause and a part of the text
 	}{
 		"healthy":               {healthy, healthy, ""},
-		"a slow disk":           {cluster.Fitness{Disk: latency(2000*ms, 2000*ms)}, healthy, "disk-slow: takes 2s"},
-		"one stall of the disk": {cluster.Fitness{Disk: latency(ms, 2000*ms)}, healthy, ""},
+		"a slow disk":           {engine.Fitness{Disk: latency(2000*ms, 2000*ms)}, healthy, "disk-slow: takes 2s"},
+		"one stall of the disk": {engine.Fitness{Disk: latency(ms, 2000*ms)}, healthy, ""},
 		"all disks are slow": {
-			cluster.Fitness{Disk: latency(900*ms, 900*ms)}, cluster.Fitness{Disk: latency(900*ms, 900*ms)}, "disk-slow: takes 900ms",
+			engine.Fitness{Disk: latency(900*ms, 900*ms)}, engine.Fitness{Disk: latency(900*ms, 900*ms)}, "disk-slow: takes 900ms",
 		},
-		"a slow TPM": {cluster.Fitness{Module: latency(300*ms, 300*ms)}, healthy, "module-slow: takes 300ms for a command"},
+		"a slow TPM": {engine.Fitness{Module: latency(300*ms, 300*ms)}, healthy, "module-slow: takes 300ms for a command"},
 		"all TPMs are slow": {
-			cluster.Fitness{Module: latency(300*ms, 1200*ms)}, cluster.Fitness{Module: latency(300*ms, 1200*ms)}, "module-slow: 300ms",
+			engine.Fitness{Module: latency(300*ms, 1200*ms)}, engine.Fitness{Module: latency(300*ms, 1200*ms)}, "module-slow: 300ms",
 		},
 		"a busy TPM that swaps slowly": {
-			cluster.Fitness{Module: latency(380*ms, 400*ms)}, cluster.Fitness{Module: latency(4*ms, 400*ms)}, "",
+			engine.Fitness{Module: latency(380*ms, 400*ms)}, engine.Fitness{Module: latency(4*ms, 400*ms)}, "",
 		},
-		"only this node misses a webhook": {blocked, cluster.Fitness{Open: []string{"acme/gateway"}}, "webhook-blocked: open files"},
+		"only this node misses a webhook": {blocked, engine.Fitness{Open: []string{"acme/gateway"}}, "webhook-blocked: open files"},
 		"the receiver is down":            {blocked, blocked, ""},
 	} {
-		f := facts{node: "n1", hasTPM: true, members: []cluster.MemberStatus{
-			{Member: cluster.Member{ID: "n1"}, Fitness: &c.own},
-			{Member: cluster.Member{ID: "n2"}, Fitness: &c.other},
-			{Member: cluster.Member{ID: "n3"}},
+		f := facts{node: "n1", hasTPM: true, members: []engine.MemberStatus{
+			{Member: engine.Member{ID: "n1"}, Fitness: &c.own},
+			{Member: engine.Member{ID: "n2"}, Fitness: &c.other},
+			{Member: engine.Member{ID: "n3"}},
 		}}
 		got := f.findTroubles()
 

@@ -8,20 +8,20 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/node"
 )
 
 // failing is an engine that refuses one command of a request, when it is told to: the one after so many others. The node's own
 // commands don't count.
 type failing struct {
-	cluster.Engine
+	engine.Engine
 	after atomic.Int32 // 0: none
 }
 
-func (e *failing) Propose(ctx context.Context, command []byte) (cluster.Result, error) {
+func (e *failing) Propose(ctx context.Context, command []byte) (engine.Result, error) {
 	if ctx.Value(exchangeKey{}) != nil && e.after.Load() > 0 && e.after.Add(-1) == 0 {
-		return cluster.Result{}, fmt.Errorf("no leader: %w", cluster.ErrNoEffect)
+		return engine.Result{}, fmt.Errorf("no leader: %w", engine.ErrNoEffect)
 	}
 	return e.Engine.Propose(ctx, command)
 }
@@ -29,8 +29,8 @@ func (e *failing) Propose(ctx context.Context, command []byte) (cluster.Result, 
 // A request that needs two commands never says that nothing was done, when the first one is committed. With the same
 // Idempotency-Key it is completed.
 func TestNothingWasDoneIsOnlySaidIfItIsTrue(t *testing.T) {
-	engine := &failing{}
-	r := newRigWith(t, func(c *node.Config) { engine.Engine, c.Engine = c.Engine, engine })
+	failingEngine := &failing{}
+	r := newRigWith(t, func(c *node.Config) { failingEngine.Engine, c.Engine = c.Engine, failingEngine })
 	o := r.owner(t, wire.Policy{ResetByCode: true})
 	raw := r.raw(t, "tenant/"+o.tenant+"/frontend/raw")
 	begin := func(purpose string) string {
@@ -53,7 +53,7 @@ func TestNothingWasDoneIsOnlySaidIfItIsTrue(t *testing.T) {
 			status int
 			effect string
 		}{{1, 503, wire.EffectNone}, {2, 504, wire.EffectUnknown}, {}} {
-			engine.after.Store(want.after)
+			failingEngine.after.Store(want.after)
 			got := send(t, raw, "POST https://"+r.addr+"/v1/accounts/alice/verifications", string(body),
 				"Content-Type", "application/json", "Idempotency-Key", fmt.Sprint("verification-", i))
 			var p wire.Problem

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/quota"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
@@ -239,7 +239,7 @@ func TestProblemsDoNotChange(t *testing.T) {
 		node.ModuleError("comparing a code", hsm.ErrGuesses),
 		context.DeadlineExceeded,
 		errors.New("a defect with PIN 4711 in it"),
-		fmt.Errorf("%w: %w", cluster.ErrLeaderReplaced, node.ErrUnknown),
+		fmt.Errorf("%w: %w", engine.ErrLeaderReplaced, node.ErrUnknown),
 	} {
 		answer := answerTo(a, func(w http.ResponseWriter, r *http.Request) {
 			a.respondWithProblem(w, r, fmt.Errorf("doing something inside: %w", err))

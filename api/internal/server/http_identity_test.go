@@ -11,7 +11,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/node"
 )
 
@@ -74,18 +74,18 @@ func FuzzCallerFromIdentity(f *testing.F) {
 
 // restarted is the engine of a node whose state on disk was older than its Raft log. It shows that state until it has caught up.
 type restarted struct {
-	cluster.Engine
+	engine.Engine
 	mu  sync.Mutex // held while old is read
-	old cluster.Reader
+	old engine.Reader
 }
 
-func (e *restarted) show(old cluster.Reader) {
+func (e *restarted) show(old engine.Reader) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.old = old
 }
 
-func (e *restarted) View(fn func(cluster.Reader) error) error {
+func (e *restarted) View(fn func(engine.Reader) error) error {
 	e.mu.Lock()
 	if e.old != nil {
 		defer e.mu.Unlock()
@@ -103,8 +103,8 @@ func (e *restarted) Sync(ctx context.Context) error {
 }
 
 func TestASuspensionHoldsBeforeARestartedNodeHasCaughtUp(t *testing.T) {
-	engine := &restarted{}
-	r := newRigWith(t, func(c *node.Config) { engine.Engine, c.Engine = c.Engine, engine })
+	restartedEngine := &restarted{}
+	r := newRigWith(t, func(c *node.Config) { restartedEngine.Engine, c.Engine = c.Engine, restartedEngine })
 	operator := r.client(t, "operator/test")
 	_, tenant := r.tenant(t, wire.Policy{})
 	key, public := newClientKey(t)
@@ -117,14 +117,14 @@ func TestASuspensionHoldsBeforeARestartedNodeHasCaughtUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = engine.Engine.View(func(before cluster.Reader) error {
+	err = restartedEngine.Engine.View(func(before engine.Reader) error {
 		if _, err := operator.Suspend(t.Context(), wire.Suspension{Tenant: tenant}); err != nil {
 			return err
 		}
-		engine.show(before)
-		defer engine.show(nil)
+		restartedEngine.show(before)
+		defer restartedEngine.show(nil)
 		r.api.caughtUp.Store(false)
-		_, _, err := r.api.identifyByKey(context.WithValue(t.Context(), engine, true), leaf)
+		_, _, err := r.api.identifyByKey(context.WithValue(t.Context(), restartedEngine, true), leaf)
 		return err
 	})
 	if !errors.Is(err, node.ErrSuspended) {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
@@ -48,11 +48,11 @@ const retryAtOnce = -1
 // unknown is never called harmless because something else is wrong too. An error without a row is internal: status
 // 500 outside, full detail with the request id in the log.
 var problems = []problemKind{
-	{err: cluster.ErrLeaderReplaced, name: "unknown", status: 504, title: "The outcome is unknown", effect: wire.EffectUnknown, retryAfter: retryAtOnce},
+	{err: engine.ErrLeaderReplaced, name: "unknown", status: 504, title: "The outcome is unknown", effect: wire.EffectUnknown, retryAfter: retryAtOnce},
 	{err: node.ErrUnknown, name: "unknown", status: 504, title: "The outcome is unknown", effect: wire.EffectUnknown, retryAfter: 1},
 	// A longer Retry-After would keep clients away from this node for all accounts.
 	{err: hsm.ErrGuesses, name: "unavailable", status: 503, title: "This node has compared too many wrong codes for this account: ask another node, or wait for 15 minutes", effect: wire.EffectNone, retryAfter: 1},
-	{err: cluster.ErrClock, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1, detail: true},
+	{err: engine.ErrClock, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1, detail: true},
 	{err: node.ErrUnavailable, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1},
 	{err: errOverloaded, name: "overloaded", status: 503, title: "This node is overloaded", effect: wire.EffectNone, retryAfter: 1},
 	{err: node.ErrOverloaded, name: "overloaded", status: 503, title: "The TPM of this node is overloaded", effect: wire.EffectNone, retryAfter: 1},

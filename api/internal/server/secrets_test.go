@@ -11,7 +11,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 )
 
 // gateway has the messages of the owner's tenant posted to the test.
@@ -47,7 +47,7 @@ func (r *rig) stored(t *testing.T, secrets map[string]string) {
 			}
 		}
 	}
-	if err := r.Raft.View(func(s cluster.Reader) error {
+	if err := r.Raft.View(func(s engine.Reader) error {
 		return s.Scan(nil, nil, func(key, value []byte) bool {
 			look(string(key), value)
 			return true

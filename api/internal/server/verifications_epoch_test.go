@@ -8,8 +8,8 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -17,7 +17,7 @@ import (
 // restoredEngine gives a node the record of an epoch, when the test has begun one. The machine doesn't see it. So it would accept
 // every right code that reaches it, and charge every wrong one.
 type restoredEngine struct {
-	cluster.Engine
+	engine.Engine
 	epoch atomic.Pointer[account.Epoch]
 }
 
@@ -29,11 +29,11 @@ func (e *restoredEngine) Get(key []byte) ([]byte, error) {
 }
 
 func TestACodeThatARestoreMayHaveSpentIsNeitherComparedNorCharged(t *testing.T) {
-	m, engine := &comparisons{}, &restoredEngine{}
-	r := newRigWith(t, func(c *node.Config) { m.Module, engine.Engine, c.Pool, c.Engine = c.Pool, c.Engine, m, engine })
+	m, restored := &comparisons{}, &restoredEngine{}
+	r := newRigWith(t, func(c *node.Config) { m.Module, restored.Engine, c.Pool, c.Engine = c.Pool, c.Engine, m, restored })
 	o := r.owner(t, wire.Policy{TellSpent: true})
 	epoch := account.Epoch{Number: 2, Gap: r.Time()}
-	engine.epoch.Store(&epoch)
+	restored.epoch.Store(&epoch)
 
 	want := wire.Answer{Outcome: wire.TooSoon, RetryAt: node.Moment(epoch.CodesFrom(30))}
 	if wait := time.Until(want.RetryAt); wait < 5*time.Minute || wait > 390*time.Second {
@@ -63,6 +63,6 @@ func TestACodeThatARestoreMayHaveSpentIsNeitherComparedNorCharged(t *testing.T) 
 	if made, failures := m.made.Load(), o.account(t).Failures; made != 0 || failures != 0 {
 		t.Errorf("%d codes were compared, and %d charged", made, failures)
 	}
-	engine.epoch.Store(nil) // the same request, when its time has come
+	restored.epoch.Store(nil) // the same request, when its time has come
 	expect(t, wire.Accepted)(o.Verify(client.WithIdempotencyKey(t.Context(), "again"), o.name, wire.Verification{Code: o.code(1)}))
 }

@@ -13,8 +13,8 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/device"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
 )
@@ -119,7 +119,7 @@ func TestFieldsGoWithTheirProof(t *testing.T) {
 
 // behind is the engine of a node that was cut off. It gives old records until the node has caught up.
 type behind struct {
-	cluster.Engine
+	engine.Engine
 	mu   sync.Mutex        // guards what follows
 	seen map[string][]byte // by Get
 	old  map[string][]byte

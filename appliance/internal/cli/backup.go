@@ -14,8 +14,8 @@ import (
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -123,7 +123,7 @@ root there can forge a backup. Write down the SHA-256 of the state. Before a res
 			t.Warn(fmt.Sprintf("%v. So an earlier backup is checked", chain.PassedOver))
 		}
 		if err := chain.CheckHasWholeLog(); err != nil {
-			t.Warn(err.Error()) // cluster.Verify refuses that, unless the nodes had deleted those entries anyway
+			t.Warn(err.Error()) // engine.Verify refuses that, unless the nodes had deleted those entries anyway
 		}
 		pool, err := module.Open(ctx, cfg, cfg.CommandLogger(t.Err))
 		if err != nil {
@@ -134,8 +134,8 @@ root there can forge a backup. Write down the SHA-256 of the state. Before a res
 		chain.BeforeKeyUse = func(a backup.About) { noteBackupCheck(t, cfg.Node.DataDir, a) }
 		about := chain.Newest()
 		line := summarizeBackup(chain.Paths[len(chain.Paths)-1], about)
-		err = chain.Read(ctx, pool, cluster.Config{}, t.Say, func(engine cluster.Config, files []cluster.BackupFile) error {
-			return cluster.Verify(engine, files, machine.Bulk, func(r cluster.Reader, signers []string) error {
+		err = chain.Read(ctx, pool, engine.Config{}, t.Say, func(engineConfig engine.Config, files []engine.BackupFile) error {
+			return engine.Verify(engineConfig, files, machine.Bulk, func(r engine.Reader, signers []string) error {
 				s := machine.State{Reader: r}
 				line.SignedBy, about.Signers = signers, signers
 				roster, _, failed := s.Roster()

@@ -12,7 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 )
 
 // clockTimeout is how long the command waits for a running node. The nodes hear each other every second.
@@ -39,7 +39,7 @@ resume without a restart. The command fails if this node still doesn't trust its
 			}
 		}
 		now, dir := shown.Add(time.Since(shown)), filepath.Join(cfg.Node.DataDir, datadir.ClusterDir)
-		if err := errors.Join(cluster.ConfirmClock(dir, now), datadir.HandOver(cfg)); err != nil {
+		if err := errors.Join(engine.ConfirmClock(dir, now), datadir.HandOver(cfg)); err != nil {
 			return nil, fmt.Errorf("passing the clock's confirmation to the node: %w", err)
 		}
 		if unlock, err := datadir.Lock(cfg.Node.DataDir); err == nil {
@@ -50,7 +50,7 @@ resume without a restart. The command fails if this node still doesn't trust its
 		t.Say("waiting for the node")
 		ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 		defer cancel()
-		changed, err := cluster.AwaitClock(ctx, dir, now)
+		changed, err := engine.AwaitClock(ctx, dir, now)
 		switch {
 		case err != nil:
 			return nil, err

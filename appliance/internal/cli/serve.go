@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/appliance/internal/node/daemon"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -60,7 +60,7 @@ back. The log says which.`,
 				err = term.WithExit(term.ExitConfig, errors.New(term.Explain(err)))
 			}
 			_, isDamaged := errors.AsType[*durable.DamagedError](err)
-			if isDamaged || errors.Is(err, node.ErrRolledBack) || errors.Is(err, cluster.ErrSetBack) {
+			if isDamaged || errors.Is(err, node.ErrRolledBack) || errors.Is(err, engine.ErrSetBack) {
 				err = term.WithExit(term.ExitFatal, err)
 			}
 			return err

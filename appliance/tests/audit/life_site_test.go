@@ -20,7 +20,7 @@ import (
 	"strongroom.internal/appliance/internal/cli"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
@@ -95,7 +95,7 @@ func (l *life) stepClock(by time.Duration) {
 }
 
 func (l *life) confirmClock() {
-	rig.Check(l.T, cluster.ConfirmClock(filepath.Join(l.chassis().DataDir(), datadir.ClusterDir), time.Now()))
+	rig.Check(l.T, engine.ConfirmClock(filepath.Join(l.chassis().DataDir(), datadir.ClusterDir), time.Now()))
 }
 
 // openOperator begins a session of alice. One lasts only for hours.

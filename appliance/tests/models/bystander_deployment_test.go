@@ -18,7 +18,7 @@ import (
 	"strongroom.internal/appliance/internal/cli"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
@@ -231,7 +231,7 @@ func (d *deployment) advanceClocks(duration time.Duration) {
 
 // confirmClock does what `strongroom clock` does.
 func (d *deployment) confirmClock() {
-	rig.Check(d.T, cluster.ConfirmClock(filepath.Join(d.node.DataDir(), datadir.ClusterDir), time.Now()))
+	rig.Check(d.T, engine.ConfirmClock(filepath.Join(d.node.DataDir(), datadir.ClusterDir), time.Now()))
 	d.awaitNode()
 }
 

@@ -56,7 +56,7 @@ type Config struct {
 	Logger      hclog.Logger
 	Timeout     time.Duration // for opening a connection for requests, and for writing one frame
 
-	// QueueHandshake, if set, wraps the certificate's key for each accepted connection: see cluster.Config.
+	// QueueHandshake, if set, wraps the certificate's key for each accepted connection: see engine.Config.
 	QueueHandshake func(conn net.Conn, key crypto.Signer, isMember bool, deadline time.Time) crypto.Signer
 	// AddRoots, if set, adds to a copy of Roots for each handshake.
 	AddRoots func(*x509.CertPool) error

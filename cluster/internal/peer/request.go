@@ -18,7 +18,7 @@ import (
 // StatusOK is a message. Nothing is forwarded twice: a node that isn't the leader answers with an error.
 //
 
-// The kinds of requests. Package cluster specifies their payloads. Kind 4 was that of an earlier release.
+// The kinds of requests. Package engine specifies their payloads. Kind 4 was that of an earlier release.
 const (
 	KindPropose     = 1 // a batch of commands; answered by their outcomes
 	KindReadIndex   = 2 // nothing; answered by a uint64 index that must be applied before a read

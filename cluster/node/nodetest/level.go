@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -43,7 +43,7 @@ type olderMembers struct {
 	isUpgraded atomic.Bool
 }
 
-func (m *olderMembers) Status() cluster.Status {
+func (m *olderMembers) Status() engine.Status {
 	level := m.level
 	if m.isUpgraded.Load() {
 		level = machine.Known

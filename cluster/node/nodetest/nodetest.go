@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -32,7 +32,7 @@ type Node struct {
 	*node.Node
 	Certificate *tls.Certificate
 	Identity    node.Identity // with the cluster's authority
-	Raft        *cluster.Raft
+	Raft        *engine.Raft
 }
 
 // SkipIfShort skips a test that needs a node, under `go test -short` or if SoftHSM isn't installed.
@@ -114,7 +114,7 @@ func startNode(ctx context.Context, dir string, level uint32, options []func(*no
 	m := &machine.Machine{}
 	hooks := node.SetHooks(m)
 	timed := &clockedMachine{Machine: m, now: time.Now}
-	raft, err := cluster.Create(cluster.Config{
+	raft, err := engine.Create(engine.Config{
 		NodeID: "n1", DataDir: dir, Listener: listener, TrustDomain: TrustDomain, Roots: roots, Machine: timed,
 		// The node elects itself after one or two heartbeats. Its timers fire 30 times in each, so a shorter one costs CPU time.
 		Heartbeat:   250 * time.Millisecond,

@@ -14,7 +14,7 @@ const (
 	Refused  = 4  // the outcome is not accepted, done or sent; audit: the evidence is wrong
 	Differs  = 5  // connect plan: apply would change something
 	Problems = 6  // cluster status --strict: something needs attention
-	Fatal    = 70 // serve: the node must not continue (EX_SOFTWARE), as package cluster ends it
+	Fatal    = 70 // serve: the node must not continue (EX_SOFTWARE), as package engine ends it
 	Config   = 78 // serve: starting it again can't help (EX_CONFIG); for RestartPreventExitStatus=
 )
 

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"strongroom.internal/appliance/internal/base/config"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 )
@@ -203,10 +203,10 @@ func isMadeBefore(a, b *backup.About) bool {
 
 // Read decrypts them for fn, which also gets the rest of the configuration. The module must have the keys of the cluster.
 func (c *Chain) Read(
-	ctx context.Context, pool *hsm.Pool, cfg cluster.Config, say func(string, ...any), fn func(cluster.Config, []cluster.BackupFile) error,
+	ctx context.Context, pool *hsm.Pool, cfg engine.Config, say func(string, ...any), fn func(engine.Config, []engine.BackupFile) error,
 ) error {
 	key := func(message []byte) ([]byte, error) { return pool.BackupKey(ctx, message) }
-	files := make([]cluster.BackupFile, len(c.Paths))
+	files := make([]engine.BackupFile, len(c.Paths))
 	for i, path := range c.Paths {
 		f, err := c.Open(ctx, i)
 		if err != nil {
@@ -230,7 +230,7 @@ func (c *Chain) Read(
 		decrypted := newReadAhead(content)
 		defer decrypted.Close()
 		progress := &progressWriter{say: say, label: "of " + path + " read"}
-		files[i] = cluster.BackupFile{
+		files[i] = engine.BackupFile{
 			About: c.about[i], Reader: io.TeeReader(decrypted, progress), IsAuthenticated: true,
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"strongroom.internal/appliance/internal/base/config"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node/nodetest"
 	"strongroom.internal/hsm"
@@ -82,11 +82,11 @@ func (s steppedSchedule) wantRestorable(name string) {
 		s.t.Fatalf("a restore picks %q; want %s", chain.Paths, name)
 	}
 
-	verify := func(engine cluster.Config, files []cluster.BackupFile) error {
-		engine.SnapshotMAC = nil // as in the engine of package nodetest
-		return cluster.Verify(engine, files, machine.Bulk, func(cluster.Reader, []string) error { return nil })
+	verify := func(engineConfig engine.Config, files []engine.BackupFile) error {
+		engineConfig.SnapshotMAC = nil // as in the engine of package nodetest
+		return engine.Verify(engineConfig, files, machine.Bulk, func(engine.Reader, []string) error { return nil })
 	}
-	rig.Check(s.t, chain.Read(s.t.Context(), s.Node.Pool.(*hsm.Pool), cluster.Config{}, s.t.Logf, verify))
+	rig.Check(s.t, chain.Read(s.t.Context(), s.Node.Pool.(*hsm.Pool), engine.Config{}, s.t.Logf, verify))
 }
 
 // plantPartOfEarlierRelease writes the temporary object that 1.10 and earlier releases could leave.

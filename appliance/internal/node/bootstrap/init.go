@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/appliance/internal/node/safe"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -88,7 +88,7 @@ func Init(
 		return nil, err
 	}
 	known := &safe.TrustedRoster{ClusterID: n.Identity.ClusterID, Roster: api.WireRoster(roster)}
-	if err := n.Engine.View(func(r cluster.Reader) (err error) {
+	if err := n.Engine.View(func(r engine.Reader) (err error) {
 		known.Joined, err = machine.State{Reader: r}.KeyHolders()
 		return err
 	}); err != nil {

@@ -12,7 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/appliance/internal/node/safe"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -115,7 +115,7 @@ func (n *waitingNode) restoreState(first *daemon.Node) (rosterChanges [][]byte, 
 	if _, err := datadir.ReadRecord(dir, datadir.EpochFile, &epoch); err != nil {
 		return nil, err
 	}
-	engine := newRestoreEngine(n.cfg, first, n.Progress)
+	engineConfig := newRestoreEngine(n.cfg, first, n.Progress)
 	if epoch.Identity == nil {
 		files, err := n.findUploadedBackup()
 		if err != nil {
@@ -129,7 +129,7 @@ func (n *waitingNode) restoreState(first *daemon.Node) (rosterChanges [][]byte, 
 			}
 			return errors.Join(err, checkIDsAreNew(s, act))
 		}
-		id, err := r.writeDisk(n.ctx, engine)
+		id, err := r.writeDisk(n.ctx, engineConfig)
 		if errors.Is(err, errRosterChanged) {
 			return rosterChanges, nil
 		}
@@ -143,7 +143,7 @@ func (n *waitingNode) restoreState(first *daemon.Node) (rosterChanges [][]byte, 
 		failpoint.Hit("pairing-restored")
 	}
 	n.Progress("beginning the epoch")
-	return nil, beginEpoch(n.ctx, first, engine, &epoch)
+	return nil, beginEpoch(n.ctx, first, engineConfig, &epoch)
 }
 
 func checkIDsAreNew(s machine.State, act *machine.BeginEpoch) error {
@@ -214,7 +214,7 @@ func (n *waitingNode) findUploadedBackup() (*backups.Chain, error) {
 // certifyNodes issues the certificates of the later nodes. The state's log has their entries already.
 func (n *waitingNode) certifyNodes(first *daemon.Node) (pairing.Certificates, error) {
 	c := pairing.Certificates{Authority: first.Identity.Authority, Chains: map[string][]byte{n.cfg.Node.ID: first.Identity.Chain}}
-	return c, first.Engine.View(func(r cluster.Reader) error {
+	return c, first.Engine.View(func(r engine.Reader) error {
 		for _, later := range n.order.Nodes()[1:] {
 			id, err := node.Restored(n.ctx, n.pool, machine.State{Reader: r}, later.Member)
 			if err != nil {

@@ -14,8 +14,8 @@ import (
 	"strongroom.internal/appliance/internal/node/daemon"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -33,15 +33,15 @@ type rebuild struct {
 }
 
 // writeDisk returns the node's identity, and doesn't store it.
-func (b rebuild) writeDisk(ctx context.Context, engine cluster.Config) (*node.Identity, error) {
+func (b rebuild) writeDisk(ctx context.Context, engineConfig engine.Config) (*node.Identity, error) {
 	b.progress("reading the backup")
 	versions, err := module.WrappingVersions(ctx, b.pool)
 	if err != nil {
 		return nil, err
 	}
-	var disk *cluster.Disk
-	err = b.files.Read(ctx, b.pool, engine, b.progress, func(cfg cluster.Config, files []cluster.BackupFile) (err error) {
-		disk, err = cluster.Restore(cfg, files, func(r cluster.Reader) (map[string][]byte, error) {
+	var disk *engine.Disk
+	err = b.files.Read(ctx, b.pool, engineConfig, b.progress, func(cfg engine.Config, files []engine.BackupFile) (err error) {
+		disk, err = engine.Restore(cfg, files, func(r engine.Reader) (map[string][]byte, error) {
 			return b.reviseState(machine.State{Reader: r}, versions)
 		})
 		return err
@@ -54,7 +54,7 @@ func (b rebuild) writeDisk(ctx context.Context, engine cluster.Config) (*node.Id
 		return nil, err
 	}
 	var id node.Identity
-	err = disk.View(func(r cluster.Reader) (err error) {
+	err = disk.View(func(r engine.Reader) (err error) {
 		id, err = node.Restored(ctx, b.pool, machine.State{Reader: r}, b.member)
 		return err
 	})
@@ -79,9 +79,9 @@ func (b rebuild) reviseState(s machine.State, versions []uint32) (map[string][]b
 }
 
 // newRestoreEngine returns the configuration for the work on a node's disk while no engine runs.
-func newRestoreEngine(cfg *config.Config, n *daemon.Node, say func(string, ...any)) cluster.Config {
+func newRestoreEngine(cfg *config.Config, n *daemon.Node, say func(string, ...any)) engine.Config {
 	dir := cfg.Node.DataDir
-	return cluster.Config{
+	return engine.Config{
 		NodeID: cfg.Node.ID, DataDir: filepath.Join(dir, datadir.ClusterDir), Advertise: cfg.ClusterAddress(), Machine: n.Machine,
 		OnFatal: func(err error) {
 			say("%v. If the disk is full, make room in %s, and run this command again", err, dir)
@@ -91,12 +91,12 @@ func newRestoreEngine(cfg *config.Config, n *daemon.Node, say func(string, ...an
 }
 
 // beginEpoch has a node whose disk is ready go on alone. It leaves the node's engine open, and can be repeated.
-func beginEpoch(ctx context.Context, n *daemon.Node, engine cluster.Config, e *datadir.EpochRecord) error {
-	if err := cluster.GoOnAlone(engine); err != nil {
+func beginEpoch(ctx context.Context, n *daemon.Node, engineConfig engine.Config, e *datadir.EpochRecord) error {
+	if err := engine.GoOnAlone(engineConfig); err != nil {
 		return err
 	}
 	n.Identity = &datadir.Identity{Identity: *e.Identity, Started: true}
-	if err := n.Identity.Write(filepath.Dir(engine.DataDir)); err != nil {
+	if err := n.Identity.Write(filepath.Dir(engineConfig.DataDir)); err != nil {
 		return err
 	}
 	return n.BeginEpoch(ctx, e.Order)

@@ -20,9 +20,9 @@ import (
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/appliance/internal/node/safe"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -67,14 +67,14 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 	if _, err := datadir.ReadRecord(dir, datadir.EpochFile, &e); err != nil {
 		return nil, err
 	}
-	engine := newRestoreEngine(o.cfg, n, o.Say)
+	engineConfig := newRestoreEngine(o.cfg, n, o.Say)
 	if e.Identity == nil {
-		if err := o.approveAndPrepareDisk(ctx, &e, engine); err != nil {
+		if err := o.approveAndPrepareDisk(ctx, &e, engineConfig); err != nil {
 			return nil, err
 		}
 	}
 	o.Say("beginning the epoch")
-	if err := beginEpoch(ctx, n, engine, &e); err != nil {
+	if err := beginEpoch(ctx, n, engineConfig, &e); err != nil {
 		return nil, err
 	}
 	for _, name := range []string{datadir.EpochText, datadir.JoinFile, datadir.EpochFile} {
@@ -83,7 +83,7 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		}
 	}
 	var epoch account.Epoch
-	if err := n.Engine.View(func(r cluster.Reader) (err error) { epoch, err = machine.State{Reader: r}.Epoch(); return err }); err != nil {
+	if err := n.Engine.View(func(r engine.Reader) (err error) { epoch, err = machine.State{Reader: r}.Epoch(); return err }); err != nil {
 		return nil, err
 	}
 	o.Say("done; %s. Then let new nodes join", datadir.HowToStart(o.cfg))
@@ -96,7 +96,7 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 }
 
 // approveAndPrepareDisk has operators approve, and makes the disk ready.
-func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRecord, engine cluster.Config) error {
+func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRecord, engineConfig engine.Config) error {
 	dir := o.cfg.Node.DataDir
 	find := o.sourceFromOwnDisk
 	if len(o.Files) > 0 {
@@ -129,10 +129,10 @@ func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRec
 	}
 	e.Order = machine.Encode(order)
 	if len(o.Files) > 0 {
-		if e.Identity, err = o.rebuildFromBackup(ctx, from, engine); err != nil {
+		if e.Identity, err = o.rebuildFromBackup(ctx, from, engineConfig); err != nil {
 			return err
 		}
-	} else if e.Identity, err = o.readOrReissueIdentity(ctx, from.act.Member, engine); err != nil {
+	} else if e.Identity, err = o.readOrReissueIdentity(ctx, from.act.Member, engineConfig); err != nil {
 		return err
 	}
 	return e.Write(dir)
@@ -205,7 +205,7 @@ func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err e
 		return nil, fmt.Errorf("%w. On a new node, name a backup", err)
 	}
 	o.Say("reading the disk of this node")
-	disk, err := cluster.LastDisk(cluster.Config{
+	disk, err := engine.LastDisk(engine.Config{
 		NodeID: id.NodeID, TrustDomain: id.TrustDomain, DataDir: filepath.Join(o.cfg.Node.DataDir, datadir.ClusterDir), Machine: &machine.Machine{},
 	})
 	if err != nil {
@@ -214,7 +214,7 @@ func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err e
 	defer func() { err = errors.Join(err, disk.Close()) }()
 	entry, head := disk.End()
 	from = &restoreSource{cluster: id.ClusterID, act: machine.BeginEpoch{Entry: entry, Tree: head.Tree, Size: head.Size, Root: head.Root}}
-	err = disk.View(func(r cluster.Reader) error {
+	err = disk.View(func(r engine.Reader) error {
 		s := machine.State{Reader: r}
 		epoch, err := s.Epoch()
 		if err != nil {
@@ -299,7 +299,7 @@ func (o *Restore) collectApprovals(from *restoreSource, p *machine.Proposal) err
 }
 
 // rebuildFromBackup imports the cluster's keys, and writes the backup's state to the disk.
-func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, engine cluster.Config) (*node.Identity, error) {
+func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, engineConfig engine.Config) (*node.Identity, error) {
 	if err := o.Safe.RememberNode(from.act.Member.Holder()); err != nil {
 		return nil, err
 	}
@@ -324,5 +324,5 @@ func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, en
 		pool: o.pool, files: o.chain, roster: &from.roster, rosterChanges: from.rosterChanges,
 		member: from.act.Member, progress: o.Say,
 	}
-	return r.writeDisk(ctx, engine)
+	return r.writeDisk(ctx, engineConfig)
 }

@@ -5,14 +5,14 @@ import (
 	"errors"
 
 	"strongroom.internal/appliance/internal/node/datadir"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
 
 // readOrReissueIdentity returns the identity of the surviving node. If its certificates are damaged, it gets new ones.
 // Otherwise, one small file would cost everything since the last backup.
-func (o *Restore) readOrReissueIdentity(ctx context.Context, m machine.Member, engine cluster.Config) (*node.Identity, error) {
+func (o *Restore) readOrReissueIdentity(ctx context.Context, m machine.Member, engineConfig engine.Config) (*node.Identity, error) {
 	id, err := datadir.ReadIdentity(o.cfg.Node.DataDir)
 	if err != nil {
 		return nil, err
@@ -22,12 +22,12 @@ func (o *Restore) readOrReissueIdentity(ctx context.Context, m machine.Member, e
 	}
 
 	o.Say("replacing the damaged certificates of this node")
-	engine.TrustDomain, engine.Machine = id.TrustDomain, &machine.Machine{}
-	disk, err := cluster.LastDisk(engine)
+	engineConfig.TrustDomain, engineConfig.Machine = id.TrustDomain, &machine.Machine{}
+	disk, err := engine.LastDisk(engineConfig)
 	if err != nil {
 		return nil, err
 	}
-	err = disk.View(func(r cluster.Reader) (err error) {
+	err = disk.View(func(r engine.Reader) (err error) {
 		id.Identity, err = node.Restored(ctx, o.pool, machine.State{Reader: r}, m)
 		return err
 	})

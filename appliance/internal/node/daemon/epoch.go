@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"strongroom.internal/appliance/internal/node/datadir"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -21,8 +21,8 @@ func (n *Node) CreateCluster(ctx context.Context, command []byte) error {
 	if err != nil {
 		return err
 	}
-	if n.Engine, err = cluster.Create(c); errors.Is(err, cluster.ErrExists) {
-		n.Engine, err = cluster.Open(ctx, c)
+	if n.Engine, err = engine.Create(c); errors.Is(err, engine.ErrExists) {
+		n.Engine, err = engine.Open(ctx, c)
 	}
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (n *Node) commitEpoch(ctx context.Context, order []byte) error {
 	if err != nil {
 		return err
 	}
-	if n.Engine, err = cluster.Open(ctx, c); err != nil {
+	if n.Engine, err = engine.Open(ctx, c); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
@@ -68,7 +68,7 @@ func (n *Node) commitEpoch(ctx context.Context, order []byte) error {
 		return fmt.Errorf("waiting for the cluster: %w", err)
 	}
 	var epoch account.Epoch
-	err = n.Engine.View(func(s cluster.Reader) (err error) { epoch, err = machine.State{Reader: s}.Epoch(); return err })
+	err = n.Engine.View(func(s engine.Reader) (err error) { epoch, err = machine.State{Reader: s}.Epoch(); return err })
 	if err != nil || epoch.Number >= r.Order.Act.BeginEpoch.Number {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/nodereport"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -259,7 +259,7 @@ func (s *service) stopFormerMembers(ctx context.Context, n *Node) error {
 
 // checkFormerMajorityIsOff is the last check before an epoch begins. The earlier ones may be days old.
 func (n *Node) checkFormerMajorityIsOff(ctx context.Context, act *machine.BeginEpoch) error {
-	return n.Engine.View(func(r cluster.Reader) error {
+	return n.Engine.View(func(r engine.Reader) error {
 		members, err := machine.State{Reader: r}.Members()
 		if err != nil {
 			return err

@@ -22,9 +22,9 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/place"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -35,7 +35,7 @@ import (
 type Node struct {
 	Identity *datadir.Identity
 	Machine  *machine.Machine
-	Engine   *cluster.Raft // nil until it is opened
+	Engine   *engine.Raft // nil until it is opened
 
 	config *config.Config
 	log    hclog.Logger
@@ -91,7 +91,7 @@ func (n *Node) findIdentityKey() (crypto.Signer, error) {
 	return signer, err
 }
 
-// queuePeerHandshake is the engine's cluster.Config.QueueHandshake.
+// queuePeerHandshake is the engine's engine.Config.QueueHandshake.
 func (n *Node) queuePeerHandshake(conn net.Conn, key crypto.Signer, isMember bool, deadline time.Time) crypto.Signer {
 	if n.queue == nil {
 		return key
@@ -122,17 +122,17 @@ func (n *Node) saveCertificateChain(chain []byte) error {
 	return err
 }
 
-func (n *Node) engineConfig() (cluster.Config, error) {
+func (n *Node) engineConfig() (engine.Config, error) {
 	certificate, authority, err := n.loadTLSCredentials()
 	if err != nil {
-		return cluster.Config{}, err
+		return engine.Config{}, err
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(authority)
 	roots.AppendCertsFromPEM(n.Identity.Authority) // the next root, which the state on the disk may still lack
 
 	signed, _ := (&datadir.Memory{Dir: n.config.Node.DataDir}).Last() // a damaged file is reported where the node needs it
-	return cluster.Config{
+	return engine.Config{
 		NodeID:      n.config.Node.ID,
 		DataDir:     filepath.Join(n.config.Node.DataDir, datadir.ClusterDir),
 		Listen:      n.config.Cluster.Listen,
@@ -141,10 +141,10 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 		Addresses:   n.config.Peers(),
 		Certificate: certificate,
 		Roots:       roots,
-		MoreRoots:   func(r cluster.Reader) ([][]byte, error) { return machine.State{Reader: r}.PeerRoots() },
+		MoreRoots:   func(r engine.Reader) ([][]byte, error) { return machine.State{Reader: r}.PeerRoots() },
 		TrustDomain: n.Identity.TrustDomain,
 		Machine:     n.Machine,
-		Impostor: func(r cluster.Reader, node string, key []byte) (bool, error) {
+		Impostor: func(r engine.Reader, node string, key []byte) (bool, error) {
 			return machine.State{Reader: r}.Impostor(node, key)
 		},
 		QueueHandshake: n.queuePeerHandshake,
@@ -164,11 +164,11 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 	}, nil
 }
 
-func (n *Node) measureFitness() cluster.Fitness {
+func (n *Node) measureFitness() engine.Fitness {
 	if started := n.started.Load(); started != nil {
 		return started.Fitness()
 	}
-	return cluster.Fitness{}
+	return engine.Fitness{}
 }
 
 // exitAtOnce ends a node that must not go on, even if its journal is blocked.
@@ -196,9 +196,9 @@ func (n *Node) openEngine(ctx context.Context) error {
 		return err
 	}
 	if !n.Identity.Started {
-		n.Engine, err = cluster.OpenJoining(ctx, c)
-		if errors.Is(err, cluster.ErrExists) { // the process ended before it could note that it had started
-			n.Engine, err = cluster.Open(ctx, c)
+		n.Engine, err = engine.OpenJoining(ctx, c)
+		if errors.Is(err, engine.ErrExists) { // the process ended before it could note that it had started
+			n.Engine, err = engine.Open(ctx, c)
 		}
 		if err != nil {
 			return err
@@ -207,8 +207,8 @@ func (n *Node) openEngine(ctx context.Context) error {
 		return n.Identity.Write(n.config.Node.DataDir)
 	}
 
-	n.Engine, err = cluster.Open(ctx, c)
-	if _, hasFix := errors.AsType[*durable.DamagedError](err); errors.Is(err, cluster.ErrNoNode) && !hasFix {
+	n.Engine, err = engine.Open(ctx, c)
+	if _, hasFix := errors.AsType[*durable.DamagedError](err); errors.Is(err, engine.ErrNoNode) && !hasFix {
 		return fmt.Errorf("%w. This node had a state, and it is gone. It can't continue as %s, which may have voted. "+
 			`%s. See "A file is damaged" in troubleshooting.md`, err, n.config.Node.ID, durable.ReplaceNodeFix)
 	}

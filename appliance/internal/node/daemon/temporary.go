@@ -13,7 +13,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -88,7 +88,7 @@ func (t Temporary) createEngine(ctx context.Context, n *TemporaryNode, founding 
 	}
 	c.Machine = shiftedMachine{n.Machine, t.Now}
 	c.StoreDeadline = time.Minute // builds share the disk, and no other node could take over
-	if n.Engine, err = cluster.Create(c); err != nil {
+	if n.Engine, err = engine.Create(c); err != nil {
 		return err
 	}
 

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/base/config"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -143,9 +143,9 @@ func (g *Guard) readRecord() record {
 func (g *Guard) Standing() machine.Standing { return g.readRecord().Standing }
 
 // CopyStanding is KeepStanding for the present state of an engine.
-func (g *Guard) CopyStanding(engine *cluster.Raft) error {
-	applied := engine.Status().Applied
-	return engine.View(func(r cluster.Reader) error {
+func (g *Guard) CopyStanding(raft *engine.Raft) error {
+	applied := raft.Status().Applied
+	return raft.View(func(r engine.Reader) error {
 		standing, err := machine.State{Reader: r}.Standing()
 		if err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -26,14 +26,14 @@ var errUndecided = errors.New("the old node is still checking whether its cluste
 // openNode is the guard's node while its engine is open.
 type openNode struct {
 	*node.Node
-	engine *cluster.Raft
+	engine *engine.Raft
 	ctx    context.Context // ends before the engine closes
 }
 
 // Attach lets the guard judge notices by a node's state until ctx ends, and lets the node report conflicts.
-func (g *Guard) Attach(ctx context.Context, n *node.Node, engine *cluster.Raft) {
+func (g *Guard) Attach(ctx context.Context, n *node.Node, raft *engine.Raft) {
 	n.ListRestoreConflicts = g.conflicts.list
-	g.open.Store(&openNode{Node: n, engine: engine, ctx: ctx})
+	g.open.Store(&openNode{Node: n, engine: raft, ctx: ctx})
 }
 
 // takeNotice stops the node, or says why the notice doesn't.

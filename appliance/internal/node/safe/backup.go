@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/module"
-	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 )
@@ -85,7 +85,7 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 		visit(key, value)
 		return machine.Bulk(key)
 	}
-	check := func(r cluster.Reader) error {
+	check := func(r engine.Reader) error {
 		state := machine.State{Reader: r}
 		if err := contents.read(state); err != nil {
 			return err
@@ -109,8 +109,8 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 		s.Warn(err.Error())
 	}
 	s.Say("opening the backup of %s in the safe", files.Newest().Made.Format(time.RFC3339))
-	err = files.Read(ctx, s.pool, cluster.Config{}, s.Say, func(engine cluster.Config, opened []cluster.BackupFile) error {
-		return cluster.RehearseRestore(engine, opened, skip, check)
+	err = files.Read(ctx, s.pool, engine.Config{}, s.Say, func(engineConfig engine.Config, opened []engine.BackupFile) error {
+		return engine.RehearseRestore(engineConfig, opened, skip, check)
 	})
 	if errors.Is(err, backup.ErrKey) {
 		err = fmt.Errorf("%w. If the backup is right, this is another cluster's safe", err)

@@ -1,7 +1,0 @@
-//go:build !linux
-
-package cluster
-
-import "errors"
-
-func diskSpace(string) (free, all uint64, err error) { return 0, 0, errors.ErrUnsupported }
