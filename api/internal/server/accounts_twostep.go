@@ -108,13 +108,18 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 	return sent, nil
 }
 
-func (a *API) verifyTwoStep(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	result, err := account.Result{}, error(nil)
-	if r.RecoveryKey.IsZero() {
-		result, err = a.attemptTwoStepCode(ctx, c, "", r.Code)
-	} else {
-		result, err = a.attemptRecoveryKey(ctx, c, r.RecoveryKey)
-	}
+func (a *API) verifyTwoStepCode(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+	result, err := a.attemptTwoStepCode(ctx, c, "", r.Code)
+	return a.twoStepAnswer(c, result, err)
+}
+
+func (a *API) verifyRecoveryKey(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+	result, err := a.attemptRecoveryKey(ctx, c, r.RecoveryKey)
+	return a.twoStepAnswer(c, result, err)
+}
+
+// twoStepAnswer is attemptAnswer for a proof of two-step verification. It names no credential.
+func (a *API) twoStepAnswer(c *call, result account.Result, err error) (*wire.Answer, error) {
 	answer, err := a.attemptAnswer(c, result, err)
 	if err == nil {
 		answer.Credential = "" // the phone brought the code, and proves nothing else

@@ -213,31 +213,34 @@ type extraField struct {
 // validateChoice checks that a request has exactly one of the choices, and only fields that go with it.
 func validateChoice(choices []fieldChoice, fields ...extraField) error {
 	var chosen fieldChoice
+	var names []string
 	present := 0
 	for _, c := range choices {
+		names = append(names, c.name)
 		if c.present {
 			chosen = c
 			present++
 		}
 	}
 	if present != 1 {
-		return notExactlyOneError(joinChoiceNames(choices))
+		return notExactlyOneError(joinFieldNames(names))
 	}
 
+	return validateExtraFields(chosen.name, strings.Fields(chosen.allowedExtras), fields)
+}
+
+// validateExtraFields checks that a request has only those of the fields that are allowed with the chosen one.
+func validateExtraFields(chosen string, allowed []string, fields []extraField) error {
 	for _, f := range fields {
-		if f.present && !slices.Contains(strings.Fields(chosen.allowedExtras), f.name) {
-			return invalidField(f.name, "can't be combined with "+chosen.name)
+		if f.present && !slices.Contains(allowed, f.name) {
+			return invalidField(f.name, "can't be combined with "+chosen)
 		}
 	}
 	return nil
 }
 
-// joinChoiceNames returns a list such as "a, b and c".
-func joinChoiceNames(choices []fieldChoice) string {
-	var names []string
-	for _, c := range choices {
-		names = append(names, c.name)
-	}
+// joinFieldNames returns a list such as "a, b and c".
+func joinFieldNames(names []string) string {
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }

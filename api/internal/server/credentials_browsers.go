@@ -46,7 +46,8 @@ func (a *API) trustBrowser(ctx context.Context, c *call, signIn string, r *wire.
 
 // verifyBrowser asks whether a browser is trusted, and gives it its next token. A token that was replaced more than a
 // minute ago ends the trust, because two browsers have had it.
-func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Secret) (*wire.Answer, error) {
+func (a *API) verifyBrowser(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+	browser, token := r.Browser, r.BrowserToken
 	if browser.IsZero() {
 		return nil, invalidField("browser", "is required with browser_token")
 	}

@@ -135,7 +135,8 @@ func (a *API) issueDeviceBinding(ctx context.Context, c *call, id string) (*wire
 //
 // It ignores the Idempotency-Key, so each request is verified and logged anew. Only an existing account could remember
 // that key, so a repeated request would reveal whether the account exists.
-func (a *API) verifyDevice(ctx context.Context, c *call, s *wire.Signed) (*wire.Answer, error) {
+func (a *API) verifyDevice(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+	s := r.Signed
 	c.IdempotencyKey = ""
 	result, err := a.commitCommand(ctx, c, account.Command{CheckDevice: &account.CheckDevice{
 		Device: s.By, Challenge: s.Challenge, Time: account.Time(s.TimeMS), Signature: s.Signature, Session: c.session,

@@ -93,7 +93,7 @@ func wirePhone(id, label, masked string, added, verified account.Time) wire.Cred
 //
 // A four-digit code confirms a phone of two-step verification instead.
 func (a *API) attemptPhoneConfirmation(ctx context.Context, c *call, typed wire.Secret, also attempt.Func) (account.Result, error) {
-	if len(typed.Reveal()) == twoStepDigits && also == nil {
+	if isTwoStepCode(typed) && also == nil {
 		return a.attemptTwoStepCode(ctx, c, c.ID, typed)
 	}
 

@@ -17,7 +17,7 @@
 //
 // # Operations
 //
-//	verifications*.go  whether a proof is right: verifyByKindOfProof chooses the function for each kind
+//	verifications*.go  whether a proof is right: the table in verifications_kinds.go has a row for each kind
 //	signins*.go        sign-ins, the codes that are sent for them, and the proofs that finish them
 //	proofs.go          what an answer says about the proof that was accepted
 //	accounts*.go       accounts: protection, passwords, recoveries, suspension, two-step verification, management

@@ -131,6 +131,12 @@ func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, p
 		return nil, err
 	}
 
+	verification := &wire.Verification{Signed: r.Signed, Browser: r.Browser, BrowserToken: r.BrowserToken}
+	kind, err := findProofKind(verification)
+	if err != nil {
+		return nil, err
+	}
+
 	if policy, err := a.node.Policy(c.Tenant); err != nil || policy.RefusesEveryProof(c.Rules) {
 		return nil, err // the sign-in is refused next, and one refusal has one entry
 	}
@@ -141,9 +147,7 @@ func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, p
 		proof.Claims.Origin.Browser = r.Device.Name
 	}
 	proof.extendIdempotencyKey("trust")
-	answer, err := a.verifyProof(ctx, &proof, &wire.Verification{
-		Signed: r.Signed, Browser: r.Browser, BrowserToken: r.BrowserToken,
-	})
+	answer, err := a.verifyProof(ctx, &proof, kind, verification)
 	if errors.Is(err, node.ErrRefusedByRule) { // the trust stays, for other applications
 		return nil, nil
 	}

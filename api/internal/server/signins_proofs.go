@@ -14,10 +14,6 @@ import (
 // to other phones or devices stop working. If the request asks to trust a new device, that happens in the same step, or
 // not at all.
 func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	if r.Signed != nil {
-		return a.grantPasswordReset(ctx, c, r)
-	}
-
 	enter, device, err := a.parseSignInProof(r)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,11 @@ about them, so ask all nodes and trust the majority.`, (*API).getReceipt),
 
 func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	r.Code = normalizeCode(r.Code)
-	if err := validateProofFields(r); err != nil {
+	kind, err := findProofKind(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := kind.validateFields(r); err != nil {
 		return nil, err
 	}
 	if err := a.refusePendingPhone(ctx, c, r.Credential); err != nil {
@@ -63,7 +67,7 @@ func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.
 	}
 
 	a.readOccasion(ctx, c, r.Address)
-	answer, err := a.verifyProof(ctx, c, r)
+	answer, err := a.verifyProof(ctx, c, kind, r)
 	if err != nil || !r.Receipt || answer.Entry == 0 || !a.canShowOutcome(c.Tenant, answer.Outcome) {
 		return answer, err
 	}
@@ -85,42 +89,11 @@ func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.
 	return answer, nil
 }
 
-// validateProofFields accepts exactly one proof, and only fields that go with it. A field that was ignored could make a proof
-// look worth more than it is.
-func validateProofFields(r *wire.Verification) error {
-	if err := validateChoice([]fieldChoice{
-		{"code", !r.Code.IsZero(), "credential sign_in trust"},
-		{"passkey", r.Passkey != "", "sign_in trust"},
-		{"password_and_code", !r.PasswordAndCode.IsZero(), "credential"},
-		{"signed", r.Signed != nil, "sign_in"},
-		{"browser_token", !r.BrowserToken.IsZero(), "browser"},
-		{"app_password", !r.AppPassword.IsZero(), "service address"},
-		{"backup_code", !r.BackupCode.IsZero(), "sign_in trust"},
-		{"recovery_key", !r.RecoveryKey.IsZero(), ""},
-		{"text_proof", r.TextProof != nil, "sign_in trust"},
-		{"ticket", r.Ticket != nil, ""},
-		{"waiver", r.Waiver != nil, ""},
-	}, extraField{"credential", r.Credential != ""}, extraField{"sign_in", r.SignIn != ""}, extraField{"trust", r.Trust != nil},
-		extraField{"browser", !r.Browser.IsZero()}, extraField{"service", r.Service != ""}, extraField{"address", r.Address != ""},
-	); err != nil {
-		return err
-	}
-
-	switch {
-	case r.Trust != nil && r.SignIn == "":
-		return invalidField("trust", "needs sign_in")
-	case r.Credential != "" && !isValidID(r.Credential):
-		return invalidField("credential", idRule)
-	case r.Credential != "" && len(r.Code.Reveal()) == twoStepDigits:
-		return invalidField("credential", "can't be combined with a code of two-step verification")
-	}
-	return nil
-}
-
 // verifyProof checks the proof in a request and, if it is accepted, sets the answer's method. For a code, the method
 // comes from the command's result.
-func (a *API) verifyProof(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	answer, err := a.verifyByKindOfProof(ctx, c, r)
+func (a *API) verifyProof(ctx context.Context, c *call, kind *proofKind, r *wire.Verification) (*wire.Answer, error) {
+	verify := kind.chooseVerifier(r)
+	answer, err := verify(a, ctx, c, r)
 	if _, explained := errors.AsType[detailedError](err); !explained && errors.Is(err, node.ErrPolicy) && r.SignIn == "" {
 		err = errPasskeyRequired // no other policy refuses a proof without a sign-in
 	}
@@ -128,21 +101,9 @@ func (a *API) verifyProof(ctx context.Context, c *call, r *wire.Verification) (*
 		return answer, err
 	}
 
-	switch {
-	case r.Passkey != "":
-		answer.Method = wire.MethodPasskey
-	case !r.BrowserToken.IsZero():
-		answer.Method = wire.MethodBrowserToken
-	case r.Signed != nil:
-		answer.Method = wire.MethodDeviceSignature
-	case !r.AppPassword.IsZero():
-		answer.Method = wire.MethodAppPassword
-	case !r.RecoveryKey.IsZero():
-		answer.Method = wire.MethodRecoveryKey
-	case len(r.Code.Reveal()) == twoStepDigits:
-		answer.Method = wire.MethodPhone
+	if kind.method != "" {
+		answer.Method = kind.method
 	}
-
 	if !answer.Replayed {
 		a.metrics.accepted.WithLabelValues(answer.Method).Inc()
 	}
@@ -150,39 +111,6 @@ func (a *API) verifyProof(ctx context.Context, c *call, r *wire.Verification) (*
 		return a.addProofToAnswer(ctx, c, r.SignIn, answer)
 	}
 	return answer, nil
-}
-
-func (a *API) verifyByKindOfProof(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	switch {
-	case r.Passkey != "":
-		return a.verifyPasskey(ctx, c, r)
-	case r.Waiver != nil:
-		return a.waiveSignIn(ctx, c, r.Waiver)
-	case r.Ticket != nil:
-		return a.spendTicket(ctx, c, r.Ticket)
-	case !r.BackupCode.IsZero():
-		return a.verifyBackupCode(ctx, c, r)
-	case r.SignIn != "":
-		return a.finishSignIn(ctx, c, r)
-	case !r.BrowserToken.IsZero():
-		return a.verifyBrowser(ctx, c, r.Browser, r.BrowserToken)
-	case r.Signed != nil:
-		return a.verifyDevice(ctx, c, r.Signed)
-	case !r.AppPassword.IsZero():
-		return a.verifyAppPassword(ctx, c, r)
-	case !r.RecoveryKey.IsZero() || len(r.Code.Reveal()) == twoStepDigits:
-		return a.verifyTwoStep(ctx, c, r)
-	case !r.PasswordAndCode.IsZero():
-		return a.verifyPasswordAndCode(ctx, c, r)
-	case r.TextProof != nil:
-		return nil, invalidField("text_proof", "needs sign_in")
-	}
-
-	code, err := parseCode("code", r.Code)
-	if err != nil {
-		return nil, err
-	}
-	return a.verifyCode(ctx, c, r.Credential, code)
 }
 
 // canShowOutcome reports whether a tenant's front-ends may see a log entry with this outcome. They see only outcomes
@@ -199,9 +127,6 @@ func (a *API) canShowOutcome(tenant, outcome string) bool {
 	}
 	return false
 }
-
-// twoStepDigits is the length of codes of two-step verification.
-const twoStepDigits = 4
 
 // receiptTimeout bounds how long an answer waits for a checkpoint. One takes a tenth of a second if all is well.
 const receiptTimeout = 3 * time.Second
@@ -240,8 +165,13 @@ func (a *API) getReceipt(ctx context.Context, c *call, _ *none) (text, error) {
 
 // verifyCode checks a one-time code outside any sign-in. The module computes the codes of the account's credentials,
 // and package account decides whether a match is accepted.
-func (a *API) verifyCode(ctx context.Context, c *call, credential string, code otp.Code) (*wire.Answer, error) {
-	result, err := a.runAttempt(ctx, c, &attempt.Code{Code: code, Credential: credential})
+func (a *API) verifyCode(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+	code, err := parseCode("code", r.Code)
+	if err != nil {
+		return nil, err
+	}
+
+	result, err := a.runAttempt(ctx, c, &attempt.Code{Code: code, Credential: r.Credential})
 	return a.attemptAnswer(c, result, err)
 }
 

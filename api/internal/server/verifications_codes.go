@@ -19,6 +19,12 @@ func normalizeCode(code wire.Secret) wire.Secret {
 	return code // which is normal already, or is refused as it is
 }
 
+// twoStepDigits is the length of codes of two-step verification.
+const twoStepDigits = 4
+
+// isTwoStepCode reports whether a normalized code is one of two-step verification. Only its length tells.
+func isTwoStepCode(code wire.Secret) bool { return len(code.Reveal()) == twoStepDigits }
+
 func parseCode(field string, typed wire.Secret) (otp.Code, error) {
 	code, err := otp.ParseCode(normalizeCode(typed).Reveal())
 	if err != nil {

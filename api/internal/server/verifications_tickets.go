@@ -8,7 +8,8 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-func (a *API) spendTicket(ctx context.Context, c *call, r *wire.Ticket) (*wire.Answer, error) {
+func (a *API) spendTicket(ctx context.Context, c *call, request *wire.Verification) (*wire.Answer, error) {
+	r := request.Ticket
 	issued := account.Time(r.IssuedAt.UnixMilli())
 	switch {
 	case r.ID.IsZero() || len(r.ID.Reveal()) > 128 || len(r.Holder.Reveal()) > 128:

@@ -10,7 +10,8 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-func (a *API) waiveSignIn(ctx context.Context, c *call, r *wire.WaiverRequest) (*wire.Answer, error) {
+func (a *API) waiveSignIn(ctx context.Context, c *call, request *wire.Verification) (*wire.Answer, error) {
+	r := request.Waiver
 	if c.Rules == nil {
 		return nil, invalidField("waiver", "needs the header Access-Rules, with the version of the rules")
 	}
