@@ -318,6 +318,8 @@ var (
 	ErrSession = errors.New("the module's session is dead")
 	// ErrPIN: the PIN was refused or is locked. It is never tried again.
 	ErrPIN = errors.New("the module refused the PIN")
+	// ErrAnotherPIN is the ErrPIN of a TPM whose keys were made with a different PIN, perhaps by another installation.
+	ErrAnotherPIN = fmt.Errorf("it was made with another PIN: %w", ErrPIN)
 	// ErrTag: a sealed record is not the one that was made for this binding.
 	ErrTag = errors.New("the sealed record's tag does not match: the record was changed, " +
 		"or belongs to another account or cluster")

@@ -263,10 +263,14 @@ func (c *Client) setState(s hsm.State) {
 	}
 	c.state = s
 	if changed && s.Status != hsm.Ready && c.current != nil {
-		var gone response // callers don't wait for a module that hangs: another node may do it
-		gone.setError(fmt.Errorf("%w: %s", hsm.ErrGone, s.Reason))
+		cause := hsm.ErrGone
+		if s.Status == hsm.PINRefused {
+			cause = hsm.ErrPIN
+		}
+		var failure response // callers don't wait for a module that hangs: another node may do it
+		failure.setError(fmt.Errorf("%w: %s", cause, s.Reason))
 		for id, caller := range c.current.waiting {
-			caller <- gone
+			caller <- failure
 			delete(c.current.waiting, id)
 		}
 	}

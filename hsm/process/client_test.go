@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"runtime"
@@ -62,6 +63,18 @@ func TestModuleThatFailsItsTrialsAtARestartIsTriedAgain(t *testing.T) {
 	for _, want := range []hsm.Status{hsm.Ready, hsm.Gone, hsm.Ready} {
 		if got := <-changes; got != want {
 			t.Fatalf("the module is %v, want %v", got, want)
+		}
+	}
+}
+
+func TestWaitingCallLearnsWhyTheModuleIsUnusable(t *testing.T) {
+	for status, want := range map[hsm.Status]error{hsm.Gone: hsm.ErrGone, hsm.PINRefused: hsm.ErrPIN} {
+		caller := make(chan response, 1)
+		client := &Client{current: &connection{waiting: map[uint64]chan response{1: caller}}}
+
+		client.setState(hsm.State{Status: status})
+		if answer := <-caller; !errors.Is(answer.err(), want) {
+			t.Errorf("%v: %v, want %v", status, answer.err(), want)
 		}
 	}
 }

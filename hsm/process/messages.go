@@ -28,6 +28,10 @@ type response struct {
 	Error  string          `cbor:"3,keyasint,omitempty"`
 	Kind   int             `cbor:"4,keyasint,omitempty"` // index in errorKinds, from 1; 0: none of them
 	News   *statusReport   `cbor:"5,keyasint,omitempty"`
+
+	// IsAnotherPIN narrows the kind hsm.ErrPIN to hsm.ErrAnotherPIN. It is no kind of its own, because a node that
+	// doesn't know it must still see a refused PIN.
+	IsAnotherPIN bool `cbor:"6,keyasint,omitempty"`
 }
 
 // statusReport describes the module and its process. It is the first message, and then comes twice a second.
@@ -48,6 +52,11 @@ var errorKinds = []error{
 
 func (a *response) setError(err error) {
 	a.Error = err.Error()
+	a.IsAnotherPIN = errors.Is(err, hsm.ErrAnotherPIN)
+	if errors.Is(err, hsm.ErrPIN) {
+		err = hsm.ErrPIN // whatever else has failed: after hsm.ErrGone, the node would try the PIN again
+	}
+
 	for i, kind := range errorKinds {
 		if errors.Is(err, kind) {
 			a.Kind = i + 1
@@ -63,6 +72,9 @@ func (a *response) err() error {
 	e := &remoteError{text: a.Error}
 	if a.Kind > 0 && a.Kind <= len(errorKinds) {
 		e.kind = errorKinds[a.Kind-1]
+	}
+	if a.IsAnotherPIN {
+		e.kind = hsm.ErrAnotherPIN
 	}
 	return e
 }

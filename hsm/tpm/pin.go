@@ -45,7 +45,7 @@ func (c Config) readAuthValues() (current, legacy []byte, _ error) {
 }
 
 // selectKeyPIN finds the authorization value that a key needs, and sets key.pin. A key needs the PIN if the node had
-// one when it made or imported the key. It returns hsm.ErrPIN if the key has a different PIN.
+// one when it made or imported the key. It returns hsm.ErrAnotherPIN if the key has a different PIN.
 func (b *Backend) selectKeyPIN(key *object) error {
 	if key.handle == bindingHandle { // it never has one
 		return nil
@@ -55,7 +55,7 @@ func (b *Backend) selectKeyPIN(key *object) error {
 			return err
 		}
 	}
-	return fmt.Errorf("using the key at %#x: it was made with another PIN: %w", uint32(key.handle), hsm.ErrPIN)
+	return fmt.Errorf("using the key at %#x: %w", uint32(key.handle), hsm.ErrAnotherPIN)
 }
 
 // warnOfKeyWithoutPIN adds to the module's warning if a PIN is configured, but a wrapping key works without it. Such a

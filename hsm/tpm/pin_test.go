@@ -78,8 +78,8 @@ func TestTheWrappingKeyNeedsThePIN(t *testing.T) {
 		t.Errorf("signing as the node without the PIN: %v", err)
 	}
 	for _, other := range []string{"", "0123456789abcdeX"} {
-		if _, err := with(other); !errors.Is(err, hsm.ErrPIN) {
-			t.Errorf("opening with the PIN %q: %v, want ErrPIN", other, err)
+		if _, err := with(other); !errors.Is(err, hsm.ErrAnotherPIN) {
+			t.Errorf("opening with the PIN %q: %v, want ErrAnotherPIN", other, err)
 		}
 	}
 	if _, err := with("1234"); err == nil {

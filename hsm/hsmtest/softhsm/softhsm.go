@@ -110,6 +110,30 @@ func BuildShim(ctx context.Context, dir string) (string, error) {
 	return library, nil
 }
 
+// CountWrongPINs returns the path of a module that has SoftHSM's tokens, and a function that says how many logins with
+// a wrong PIN it has seen, in all processes that the test starts.
+func CountWrongPINs(t testing.TB) (library string, count func() int) {
+	t.Helper()
+	library, err := BuildShim(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	tally := filepath.Join(t.TempDir(), "wrong-pins")
+	if err := os.WriteFile(tally, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("STRONGROOM_WRONG_PINS", tally)
+
+	return library, func() int {
+		marks, err := os.ReadFile(tally)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(marks)
+	}
+}
+
 // Use has SoftHSM keep this process's tokens under dir. It must come before the first token: SoftHSM reads its
 // configuration once, when it is loaded.
 func Use(dir string) error {

@@ -13,6 +13,7 @@
 //
 // failures.h has the faults "failing", "expiring" and "expired".
 // STRONGROOM_CALLS names a file that grows by one byte for each call that reaches the device.
+// STRONGROOM_WRONG_PINS names a file that grows by one byte for each login with a wrong PIN.
 // STRONGROOM_DELAY is the time that each of these calls takes longer, in microseconds.
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -32,7 +33,7 @@
 static CK_FUNCTION_LIST_PTR real;
 static CK_FUNCTION_LIST ours;
 static const struct profile *profile = profiles;
-static const char *control, *calls;
+static const char *control, *calls, *wrong_pins;
 static int delay;
 static atomic_int removed;
 static atomic_int has_made_token_key; // since C_Initialize
@@ -64,10 +65,15 @@ static char fault(void) {
 	return word;
 }
 
+// count_in appends a byte to a file, if there is one. It returns 0 if that fails.
+static int count_in(const char *path) {
+	int file = path == NULL ? -1 : open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
+	return file < 0 || (write(file, ".", 1) == 1 && close(file) == 0);
+}
+
 // enter is what happens before each call that reaches the device.
 static CK_RV enter(void) {
-	int file = calls == NULL ? -1 : open(calls, O_WRONLY | O_APPEND | O_CLOEXEC);
-	if (file >= 0 && (write(file, ".", 1) != 1 || close(file) != 0)) return CKR_HOST_MEMORY;
+	if (!count_in(calls)) return CKR_HOST_MEMORY;
 	if (delay > 0) usleep(delay);
 	switch (fault()) {
 	case 'r': removed = 1; break;
@@ -487,7 +493,9 @@ static CK_RV login(CK_SESSION_HANDLE session, CK_USER_TYPE user, CK_UTF8CHAR_PTR
 	CK_RV r = enter();
 	if (r == CKR_OK && fault() == 'l') r = CKR_PIN_LOCKED;
 	if (r == CKR_OK && user == CKU_SO && profile->ways & NO_OFFICER) r = CKR_USER_TYPE_INVALID;
-	return r == CKR_OK ? real->C_Login(session, user, pin, n) : r;
+	if (r == CKR_OK) r = real->C_Login(session, user, pin, n);
+	if (r == CKR_PIN_INCORRECT && !count_in(wrong_pins)) return CKR_HOST_MEMORY;
+	return r;
 }
 
 // With NEW_LISTS, two lists take turns. Nobody logs in through one that wasn't initialised.
@@ -554,6 +562,7 @@ CK_RV C_GetFunctionList(CK_FUNCTION_LIST_PTR_PTR list) {
 			if (strcmp(profiles[i].name, name) == 0) profile = &profiles[i];
 		control = getenv("STRONGROOM_FAULT");
 		calls = getenv("STRONGROOM_CALLS");
+		wrong_pins = getenv("STRONGROOM_WRONG_PINS");
 		if (getenv("STRONGROOM_DELAY") != NULL) delay = atoi(getenv("STRONGROOM_DELAY"));
 		void *library = dlopen(REAL, RTLD_NOW);
 		CK_C_GetFunctionList get = library == NULL ? NULL : (CK_C_GetFunctionList)dlsym(library, "C_GetFunctionList");
