@@ -52,7 +52,7 @@ func (p Program) Run(ctx context.Context, args []string) int {
 	if err != nil {
 		t.Say("%s", term.Explain(err))
 	}
-	return term.ExitCode(err)
+	return exit.CodeForParent(err)
 }
 
 // The help lists commands in the order in which they are added, so that first steps come first.

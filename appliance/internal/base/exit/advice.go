@@ -29,7 +29,7 @@ func Advice(err error) string {
 	switch {
 	case HasCode(err):
 		return ""
-	case errors.Is(err, hsm.ErrPIN) && strings.Contains(err.Error(), "made with another PIN"):
+	case errors.Is(err, hsm.ErrAnotherPIN):
 		return "Give the right PIN: correct its file, or type it again if you are sealing it. " +
 			"Only if that PIN is gone, as after a purge, and no cluster needs this TPM any " +
 			"more, clear the TPM. That also destroys other programs' keys, such as those of encrypted disks: " +

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/appliance/internal/node/bootstrap"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/pairing"
@@ -96,6 +97,7 @@ func (p *pairingRun) retry() *pairingRun {
 func (p *pairingRun) runCommand(ctx context.Context, args ...string) error {
 	c := exec.CommandContext(ctx, "strongroom", args...)
 	c.Cancel, c.WaitDelay = func() error { return c.Process.Signal(syscall.SIGTERM) }, 30*time.Second
+	exit.AskForPINCodes(c)
 	output, err := c.StdoutPipe()
 	if err != nil {
 		return err
@@ -107,7 +109,7 @@ func (p *pairingRun) runCommand(ctx context.Context, args ...string) error {
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		p.takeLine(lines.Text())
 	}
-	if err := c.Wait(); err != nil {
+	if err := exit.FromChild(c.Wait()); err != nil {
 		return explainPairingFailure(err, p.view().progress)
 	}
 	return nil
@@ -116,12 +118,12 @@ func (p *pairingRun) runCommand(ctx context.Context, args ...string) error {
 var errKeysOfOtherDisk = errors.New("this TPM has the keys of a node on another disk. If that disk still works, boot it. " +
 	"If it is lost, and operators have removed its node, type erase: that destroys those keys for good")
 
-// explainPairingFailure says what to do, by the last line that the command has printed.
-func explainPairingFailure(exit error, lastLine string) error {
+// explainPairingFailure says what to do, by the command's error and the last line that it has printed.
+func explainPairingFailure(err error, lastLine string) error {
 	if _, why, found := strings.Cut(lastLine, "--tpm-certificate: "); found {
 		return fmt.Errorf("the TPM's certificate is refused: %s. To change it, type tpm", why)
 	}
-	if strings.Contains(lastLine, "made with another PIN") { // each data partition has a PIN of its own
+	if errors.Is(err, hsm.ErrAnotherPIN) { // each data partition has a PIN of its own
 		return errKeysOfOtherDisk
 	}
 	if _, why, found := strings.Cut(lastLine, hsm.ErrUnfit.Error()+": "); found { // erase wouldn't help
@@ -130,7 +132,7 @@ func explainPairingFailure(exit error, lastLine string) error {
 
 	return fmt.Errorf("pairing has stopped (%w): %s. Type code to try again. If this TPM has a node's keys, "+
 		"boot that node's disk. As a last resort, which destroys those keys for good, type erase",
-		exit, strings.TrimSuffix(lastLine, "."))
+		err, strings.TrimSuffix(lastLine, "."))
 }
 
 // takeLine logs all but the code, which is a secret.

@@ -3,6 +3,8 @@ package supervisor
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -25,6 +27,24 @@ func TestFailedPairingIsTriedAgainAFewTimes(t *testing.T) {
 	failed.retries = maxPairingRetries
 	if failed.isDueForRetry(later) {
 		t.Error("the retries don't end")
+	}
+}
+
+// The script tpm.txtar checks that the real program ends in this way.
+func TestPairingIsNotTriedAgainOnATPMWithAnotherPIN(t *testing.T) {
+	const script = "#!/bin/sh\n[ -z \"$STRONGROOM_PIN_EXIT_CODES\" ] || exit 81\nexit 1\n"
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "strongroom"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+
+	err := new(pairingRun).runCommand(t.Context(), "config", "check")
+	if !errors.Is(err, errKeysOfOtherDisk) {
+		t.Errorf("the error is %v", err)
+	}
+	if failed := endedPairing(err); failed.isDueForRetry(failed.endedAt.Add(retryAfter)) {
+		t.Error("the run is tried again")
 	}
 }
 

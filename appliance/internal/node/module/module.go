@@ -12,7 +12,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -63,7 +62,7 @@ func newStateLogger(log hclog.Logger) func(hsm.State) {
 			return
 		}
 		fields := []any{"status", s.Status, "reason", s.Reason}
-		if strings.Contains(s.Reason, hsm.ErrPIN.Error()) {
+		if s.Status == hsm.PINRefused {
 			fields = append(fields, "advice", exit.Advice(hsm.ErrPIN))
 		}
 		log.Error("the module can't be used", fields...)

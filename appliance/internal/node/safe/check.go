@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/modulecheck"
 	"strongroom.internal/hsm"
@@ -36,7 +36,7 @@ func (s *Safe) CheckFor(ctx context.Context, node *config.Config) (*pkcs11.Repor
 	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // so that it destroys its keys
 	var out bytes.Buffer
 	c.Stdin, c.Stdout, c.Stderr = s.In, &out, s.Err
-	if err := c.Run(); err != nil {
+	if err := exit.FromChild(c.Run()); err != nil {
 		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("the safe could not be tested: %w", err))
 	}
 	var report pkcs11.Report
@@ -79,7 +79,7 @@ func (s *Safe) Check(ctx context.Context) (*pkcs11.Report, error) {
 		_, officer = s.AsOfficer(ctx, pkix, giveNothing)
 		return officer
 	}})
-	if officer != nil && strings.Contains(officer.Error(), hsm.ErrPIN.Error()) { // the other process gives only a text
+	if errors.Is(officer, hsm.ErrPIN) {
 		return nil, officer
 	}
 	return report, errors.Join(err, ctx.Err())

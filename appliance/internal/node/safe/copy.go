@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -52,7 +53,7 @@ func (s *Safe) copyKeysTo(ctx context.Context, second *Safe, beforeGiving func()
 		}
 		return writeBase64(stdin, machine.Encode(keys))
 	}
-	if err := errors.Join(give(), stdin.Close(), c.Wait()); err != nil {
+	if err := errors.Join(give(), stdin.Close(), exit.FromChild(c.Wait())); err != nil {
 		return fmt.Errorf("copying the wrapping keys: %w", err)
 	}
 	return s.copyRecoverySeedsTo(second)

@@ -15,10 +15,7 @@ import (
 	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/node/nodetest"
 	"strongroom.internal/hsm"
-	"strongroom.internal/hsm/hsmtest/softhsm"
 )
-
-func TestMain(m *testing.M) { os.Exit(softhsm.Run(m)) }
 
 // encodeLaterBackup returns a backup that needs an earlier one.
 func encodeLaterBackup(t *testing.T, cluster string) []byte {

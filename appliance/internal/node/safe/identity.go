@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/machine"
@@ -91,12 +92,13 @@ func (s *Safe) identifyInProcess() identifier {
 		var out bytes.Buffer
 		said := subprocessMessages{progress: s.Err}
 		c.Stdout, c.Stderr = &out, &said
-		if err := c.Run(); err != nil {
+		if err := exit.FromChild(c.Run()); err != nil {
 			why := strings.TrimSpace(said.String())
 			if i := strings.LastIndex("\n"+why, "\nstrongroom: "); i >= 0 { // without the warnings before it
 				why = strings.TrimPrefix(why[i:], "strongroom: ")
 			}
-			return id, term.WithExit(term.ExitFailure, fmt.Errorf("identifying the module of %s: %s", s.Path, cmp.Or(why, err.Error())))
+			failure := &subprocessError{message: cmp.Or(why, err.Error()), cause: err}
+			return id, term.WithExit(term.ExitFailure, fmt.Errorf("identifying the module of %s: %w", s.Path, failure))
 		}
 		return id, machine.Decode(out.Bytes(), &id)
 	}
@@ -186,7 +188,7 @@ func (s *Safe) CheckApartBeforeTrials(ctx context.Context, nodePath string) erro
 	switch {
 	case isSame:
 		return fmt.Errorf("%w. To try one module in both roles, give the same file twice", s.errorForNodesModule())
-	case err != nil && strings.Contains(err.Error(), hsm.ErrPIN.Error()): // the trials would cost another try
+	case errors.Is(err, hsm.ErrPIN): // the trials would cost another try
 		return err
 	case err != nil: // the trials say what is wrong with a module that doesn't open
 		s.Say("the safe and the node's module can't be compared, because one of them doesn't open")

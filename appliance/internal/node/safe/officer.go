@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/machine"
@@ -43,15 +44,16 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 			return nil, errors.Join(err, stdin.Close())
 		}
 	}
-	if err := errors.Join(stdin.Close(), s.runWithoutPings(c.Run)); err != nil {
+	if err := errors.Join(stdin.Close(), exit.FromChild(s.runWithoutPings(c.Run))); err != nil {
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%w; run this command again to go on", ctx.Err())
 		}
 		why := cmp.Or(strings.TrimPrefix(strings.TrimSpace(said.String()), "strongroom: "), err.Error())
-		if strings.Contains(why, hsm.ErrPIN.Error()) { // the other process gives only a text
+		if errors.Is(err, hsm.ErrPIN) {
 			why += "\n  Check the PIN before you try again: a few refusals lock the token."
 		}
-		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("asking the safe as its security officer: %s", why))
+		failure := &subprocessError{message: why, cause: err}
+		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("asking the safe as its security officer: %w", failure))
 	}
 	return wrapped.Bytes(), s.software.sync() // keys leave the safe only after this call
 }

@@ -15,6 +15,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
@@ -102,7 +103,8 @@ func (s *Safe) loadConfig(ctx context.Context) (_ *config.Config, err error) {
 	return s.config, nil
 }
 
-// newSubprocess returns a hidden command of this program that works with the safe.
+// newSubprocess returns a hidden command of this program that works with the safe. Pass the error of running it
+// to exit.FromChild, which recognises a refused PIN.
 func (s *Safe) newSubprocess(ctx context.Context, command string, args ...string) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -116,6 +118,7 @@ func (s *Safe) newSubprocess(ctx context.Context, command string, args ...string
 	if cfg.SoftwareState != "" {
 		c.Env = append(os.Environ(), socketEnv+"="+cfg.Module.Path)
 	}
+	exit.AskForPINCodes(c)
 	return c, nil
 }
 

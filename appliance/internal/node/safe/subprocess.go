@@ -8,7 +8,9 @@ import (
 	"io"
 	"strings"
 
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/hsm"
 )
 
 // AskCommand is what this program calls itself with; see askSubprocess.
@@ -44,7 +46,7 @@ func (s *Safe) askSubprocess(ctx context.Context, q request, answer any) error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("asking the safe %s: %w", s.Path, err)
+		return fmt.Errorf("asking the safe %s: %w", s.Path, exit.FromChild(err))
 	case r.Problem != "":
 		return errors.New(r.Problem)
 	}
@@ -63,6 +65,10 @@ func (s *Safe) AnswerRequest(ctx context.Context) error {
 	}
 
 	answer, err := s.carryOut(ctx, q)
+	if errors.Is(err, hsm.ErrPIN) {
+		return err // the exit code reports it; a Problem is only a text
+	}
+
 	r := response{Answer: machine.Encode(answer)}
 	if err != nil {
 		r.Problem = strings.ToValidUTF8(err.Error(), "?")

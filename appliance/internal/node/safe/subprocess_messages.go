@@ -30,3 +30,13 @@ func (m *subprocessMessages) Write(text []byte) (int, error) {
 }
 
 func (m *subprocessMessages) String() string { return m.kept.String() + m.unfinished }
+
+// subprocessError is the failure of a subprocess, in that process's own words.
+type subprocessError struct {
+	message string
+	cause   error // from exit.FromChild
+}
+
+func (e *subprocessError) Error() string { return e.message }
+
+func (e *subprocessError) Unwrap() error { return e.cause }
