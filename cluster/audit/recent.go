@@ -1,21 +1,22 @@
 package audit
 
-// recent is a map that forgets its oldest keys. The zero value is empty. Package auditreport has a copy,
-// because the two can share no internal package.
-type recent[V any] struct{ newer, older map[string]V }
+// Recent is a map that forgets its oldest keys. With it, a reader of the log remembers earlier entries in bounded
+// memory. The zero value is empty.
+type Recent[V any] struct{ newer, older map[string]V }
 
-// maxRecent is how many keys a recent remembers at least.
+// maxRecent is how many keys a Recent remembers at least.
 const maxRecent = 25_000
 
-// get returns the zero value for a key that isn't remembered.
-func (r *recent[V]) get(key string) V {
+// Get returns the value of a key, or the zero value if the key isn't remembered.
+func (r *Recent[V]) Get(key string) V {
 	if v, found := r.newer[key]; found {
 		return v
 	}
 	return r.older[key]
 }
 
-func (r *recent[V]) put(key string, v V) {
+// Put remembers the value of a key.
+func (r *Recent[V]) Put(key string, v V) {
 	if r.newer == nil || len(r.newer) == maxRecent {
 		r.newer, r.older = map[string]V{}, r.newer
 	}
@@ -23,4 +24,4 @@ func (r *recent[V]) put(key string, v V) {
 }
 
 // retire frees the place of a key that is no longer needed.
-func (r *recent[V]) retire(key string) { delete(r.newer, key) }
+func (r *Recent[V]) retire(key string) { delete(r.newer, key) }

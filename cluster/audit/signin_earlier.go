@@ -8,8 +8,8 @@ import (
 
 // earlierEntries supplies the facts that steps of a sign-in lack, and all entries from before feature level 7.
 type earlierEntries struct {
-	occasions recent[SignInOccasion] // by the id of the sign-in
-	proofs    recent[*sessionProof]  // by the index of the entry
+	occasions Recent[SignInOccasion] // by the id of the sign-in
+	proofs    Recent[*sessionProof]  // by the index of the entry
 	admission SignInRow              // the last one, if its entry has no facts
 }
 
@@ -24,7 +24,7 @@ func (m *earlierEntries) completeRow(row *SignInRow, facts SignInFacts) {
 	switch e := row.Entry; e.Operation {
 	case opBeginSignIn:
 		if row.Result == NoSignIn {
-			m.occasions.put(e.Subject, row.SignInOccasion)
+			m.occasions.Put(e.Subject, row.SignInOccasion)
 		}
 	case OpOpenSession:
 		m.rememberProof(e)
@@ -41,7 +41,7 @@ func (m *earlierEntries) completeStep(row *SignInRow, facts SignInFacts) {
 	e, hasFacts := row.Entry, facts.Purpose != ""
 	if hasFacts && e.Operation != "verify-browser" { // whose subject is the browser
 		row.SignIn = e.Subject
-	} else if begun := m.occasions.get(e.Subject); begun.SignIn != "" {
+	} else if begun := m.occasions.Get(e.Subject); begun.SignIn != "" {
 		begun.Application = cmp.Or(begun.Application, row.Application)
 		row.SignInOccasion = begun
 	}
@@ -59,7 +59,7 @@ func (m *earlierEntries) rememberProof(opening *Entry) {
 	if proof == nil || proof.Account != opening.Account || proof.Time != opening.Time {
 		return
 	}
-	m.proofs.put(strconv.FormatInt(proof.Index, 10), &sessionProof{
+	m.proofs.Put(strconv.FormatInt(proof.Index, 10), &sessionProof{
 		application:      strings.Clone(m.admission.Application),
 		credential:       strings.Clone(opening.FindDetail(DetailCredential)),
 		awaitsTokenUntil: proof.Time + FirstTokenWait,
@@ -72,7 +72,7 @@ func (m *earlierEntries) completeToken(row *SignInRow) {
 	if row.Result == SignInWaived { // a waiver gives only one token
 		row.dismiss()
 	}
-	proof := m.proofs.get(e.FindDetail(DetailProof))
+	proof := m.proofs.Get(e.FindDetail(DetailProof))
 	if proof == nil || !row.IsSingleSignOn {
 		return
 	}

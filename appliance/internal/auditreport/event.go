@@ -65,11 +65,11 @@ type interpreter struct {
 	emit      func(*event) error
 	current   event
 	rows      audit.SignInReader
-	pieces    []audit.SignInRow // an entry whose detail continues, and its continuations so far
-	proposals recent[opener]    // by id
-	clients   recent[string]    // words by SPIFFE ID
-	approval  *audit.Entry      // that completed a proposal, while the entries of its act follow
-	restore   authority         // of the last restore
+	pieces    []audit.SignInRow    // an entry whose detail continues, and its continuations so far
+	proposals audit.Recent[opener] // by id
+	clients   audit.Recent[string] // words by SPIFFE ID
+	approval  *audit.Entry         // that completed a proposal, while the entries of its act follow
+	restore   authority            // of the last restore
 }
 
 // opener is who has opened a proposal.
@@ -148,9 +148,9 @@ func (in *interpreter) interpret(row *audit.SignInRow, detail string) *event {
 	if operation.SubjectIsTenant {
 		e.Tenant = e.Subject
 	}
-	if e.client = in.clients.get(e.Actor); e.client == "" {
+	if e.client = in.clients.Get(e.Actor); e.client == "" {
 		e.client = describeClient(e.Actor)
-		in.clients.put(e.Actor, e.client)
+		in.clients.Put(e.Actor, e.client)
 	}
 	if e.kind == audit.KindSignIn || e.kind == audit.KindSignInStep {
 		if e.Operation != audit.OpCountRefusals { // which can be among the entries of an act
@@ -200,7 +200,7 @@ func (in *interpreter) addAuthority(e *event) {
 	}
 	switch {
 	case e.Operation == "propose-act" && e.hasSucceeded():
-		in.proposals.put(e.Subject, opener{client: e.client, staff: staff})
+		in.proposals.Put(e.Subject, opener{client: e.client, staff: staff})
 		e.supportCase = readSupportCase(&e.Entry)
 	case e.Operation == "approve-act" && finalApprovalPattern.MatchString(e.Detail):
 		in.approval = e.signed
@@ -221,7 +221,7 @@ func (in *interpreter) addAuthority(e *event) {
 		e.authority = in.restore
 	}
 	if e.proposal != "" {
-		opened := in.proposals.get(e.proposal)
+		opened := in.proposals.Get(e.proposal)
 		proposer := cmp.Or(e.proposer, opened.name, strings.TrimPrefix(opened.client, "operator "), notRecorded)
 		e.proposer = withStaff(proposer, opened.staff)
 	}
@@ -231,9 +231,9 @@ func (in *interpreter) addAuthority(e *event) {
 	}
 	if e.Operation == "approve-act" && e.hasSucceeded() && e.approvers == "" {
 		e.approvers = e.FindDetail("by ")
-		if opened := in.proposals.get(e.Subject); opened.client == e.client && strings.HasPrefix(e.client, "officer ") {
+		if opened := in.proposals.Get(e.Subject); opened.client == e.client && strings.HasPrefix(e.client, "officer ") {
 			opened.name = e.approvers
-			in.proposals.put(e.Subject, opened)
+			in.proposals.Put(e.Subject, opened)
 		}
 	}
 }

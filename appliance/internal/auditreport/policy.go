@@ -21,7 +21,7 @@ type policyChanges struct {
 	Recording map[string]recording
 	// stored is a set-policy whose changes may follow. Before feature level 6 none do, and it is compared with the one before.
 	stored   *event
-	policies recent[string] // the detail of each tenant's last set-policy
+	policies audit.Recent[string] // the detail of each tenant's last set-policy
 }
 
 // settingMeanings has a line for each setting: its name, a tab, and the API's documentation.
@@ -82,10 +82,10 @@ func parseChange(line string) change {
 // finish lists the changes of a set-policy that no change-policy has followed.
 func (p *policyChanges) finish() {
 	if e := p.stored; e != nil {
-		for _, c := range comparePolicies(p.policies.get(e.Tenant), e.Detail) {
+		for _, c := range comparePolicies(p.policies.Get(e.Tenant), e.Detail) {
 			p.addRow(e, c)
 		}
-		p.policies.put(e.Tenant, e.Detail)
+		p.policies.Put(e.Tenant, e.Detail)
 		p.stored = nil
 	}
 }
