@@ -33,7 +33,7 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// Problem is an RFC 9457 problem that a node answered with.
+// Problem is an RFC 9457 problem that a node answered with. [wire.ProblemName] finds its name in an error.
 type Problem = wire.Problem
 
 // Secret is text that doesn't print: a code, an otpauth URI, a recovery key.

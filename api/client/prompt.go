@@ -53,7 +53,7 @@ func (c *Client) SendTextOnRequest(ctx context.Context, account, signIn string) 
 	const maybeSent = "If your account has a phone number, a code is on its way to it. Enter that code, or a backup code."
 	x, err := c.GetSignIn(ctx, account, signIn, wire.SignInQuery{})
 	switch {
-	case hasProblemName(err, "not-found"):
+	case wire.ProblemName(err) == "not-found":
 		return "", ErrSignInOver
 	case err != nil:
 		return "", err
@@ -64,7 +64,7 @@ func (c *Client) SendTextOnRequest(ctx context.Context, account, signIn string) 
 	}
 	answer, err := c.SendCode(ctx, account, wire.CodeRequest{SignIn: signIn, Phone: x.Phones[0].ID})
 	switch {
-	case hasProblemName(err, "policy"): // the tenant has no gateway
+	case wire.ProblemName(err) == "policy": // the tenant has no gateway
 		return maybeSent, nil
 	case err != nil:
 		return "", err
@@ -74,9 +74,4 @@ func (c *Client) SendTextOnRequest(ctx context.Context, account, signIn string) 
 		return "No new code was sent: there was one a moment ago, or too many. Enter a code that you have, or try again later.", nil
 	}
 	return maybeSent, nil
-}
-
-func hasProblemName(err error, name string) bool {
-	problem, is := errors.AsType[*wire.Problem](err)
-	return is && problem.Named(name)
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 )
@@ -39,6 +40,16 @@ type FieldError struct {
 // Named reports whether p is of the named type, with or without ProblemPrefix.
 func (p *Problem) Named(name string) bool {
 	return strings.TrimPrefix(p.Type, ProblemPrefix) == strings.TrimPrefix(name, ProblemPrefix)
+}
+
+// ProblemName returns the type of the [Problem] in err without ProblemPrefix, such as "not-found".
+// It returns "" if err is nil or wraps no Problem.
+func ProblemName(err error) string {
+	problem, isProblem := errors.AsType[*Problem](err)
+	if !isProblem {
+		return ""
+	}
+	return strings.TrimPrefix(problem.Type, ProblemPrefix)
 }
 
 // Error reads: title (status): detail; field: reason.

@@ -38,7 +38,7 @@ func (k Keys) Check(ctx context.Context) (tenant string, err error) {
 			return tenant, nil
 		}
 	}
-	if err != nil && !hasProblem(err, "forbidden") {
+	if err != nil && wire.ProblemName(err) != "forbidden" {
 		return "", fmt.Errorf("verifier_credentials: %w", err)
 	}
 	return "", WrongKeyError{Setting: "verifier_credentials", Want: "verifier", Got: role}
@@ -49,7 +49,7 @@ const roleWithoutLists = "another one"
 
 func askRole(ctx context.Context, c *client.Client) (tenant, role string, err error) {
 	list, err := c.ListAccounts(ctx, wire.AccountQuery{Limit: 1})
-	if hasProblem(err, "forbidden") {
+	if wire.ProblemName(err) == "forbidden" {
 		return "", roleWithoutLists, nil
 	} else if err != nil {
 		return "", "", err

@@ -101,7 +101,7 @@ func (d *Desk) mailOfficers(ctx context.Context, p *wire.Proposal) error {
 		switch {
 		case errOfOwner == nil && person.Address != "":
 			addresses = append(addresses, person.Address)
-		case errOfOwner == nil, directory.RefusalOf(errOfOwner) != "", hasProblem(errOfOwner, "not-found"):
+		case errOfOwner == nil, directory.RefusalOf(errOfOwner) != "", wire.ProblemName(errOfOwner) == "not-found":
 			d.Log.Warn("an officer can't be mailed: they have left, or the directory has no address", "officer", o.Name)
 		default:
 			err = errors.Join(err, errOfOwner)

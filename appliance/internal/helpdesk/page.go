@@ -8,7 +8,6 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -138,9 +137,4 @@ func explainFieldError(e wire.FieldError) string {
 		subject = "This account"
 	}
 	return subject + " " + e.Reason + "."
-}
-
-func hasProblem(err error, names ...string) bool {
-	problem, isProblem := errors.AsType[*wire.Problem](err)
-	return isProblem && slices.ContainsFunc(names, problem.Named)
 }

@@ -142,7 +142,8 @@ func (d *Desk) handleEndSessionForm(v visit) error {
 	if c.Account == nil || id == "" {
 		return badRequest("That names no session. Open the person's page again.")
 	}
-	if _, err := d.Keys.Helpdesk.EndSession(v.context(), c.Account.Account, id); err != nil && !hasProblem(err, "not-found") {
+	_, err = d.Keys.Helpdesk.EndSession(v.context(), c.Account.Account, id)
+	if err != nil && wire.ProblemName(err) != "not-found" {
 		return err
 	}
 	d.Log.Info("session ended", "by", v.staff.Login, "login", c.Login(), "session", id)

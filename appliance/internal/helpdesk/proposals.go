@@ -106,7 +106,7 @@ type proposalPage struct {
 
 func (d *Desk) prepareProposalPage(v visit) (*proposalPage, error) {
 	p, err := d.Keys.Helpdesk.GetProposal(v.context(), v.r.PathValue("id"))
-	if hasProblem(err, "not-found", "invalid", "no-route") {
+	if slices.Contains([]string{"not-found", "invalid", "no-route"}, wire.ProblemName(err)) {
 		return nil, refusal{http.StatusNotFound, "There is no such request. Requests are kept for 30 days."}
 	} else if err != nil {
 		return nil, err

@@ -73,7 +73,7 @@ func (d *Desk) searchAccounts(ctx context.Context, found *searchResults) error {
 		}
 		if a, err := d.Keys.Verifier.GetAccount(ctx, start); err == nil {
 			add(a.Account, a.Person)
-		} else if !hasProblem(err, "not-found", "invalid") {
+		} else if !slices.Contains([]string{"not-found", "invalid"}, wire.ProblemName(err)) {
 			return err
 		}
 		if !wantsStarts {

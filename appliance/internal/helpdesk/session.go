@@ -94,7 +94,7 @@ func (d *Desk) readValidSession(v visit) (*session, error) {
 		return nil, nil
 	}
 	a, err := d.Keys.Verifier.GetAccount(v.context(), s.Account)
-	if hasProblem(err, "not-found") || err == nil && !d.isSessionValid(v, s, a) {
+	if wire.ProblemName(err) == "not-found" || err == nil && !d.isSessionValid(v, s, a) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (d *Desk) signOut(v visit) error {
 	d.guard.SetCookie(v.w, sessionCookie, "", 0)
 	if s, ok := d.unsealSession(v); ok {
 		_, err := d.Keys.Verifier.EndSession(v.context(), s.Account, d.findKeyID(v, s))
-		if err != nil && !hasProblem(err, "not-found") {
+		if err != nil && wire.ProblemName(err) != "not-found" {
 			d.Log.Warn("the cluster hasn't noted a sign-out, so a copy of the cookie still works", "login", s.Login, "error", err)
 		}
 	}

@@ -124,7 +124,7 @@ func (d *Desk) findAccountOfStaff(v visit, person directory.Person) (staffMember
 		return staffMember{}, err
 	}
 	a, err := d.Keys.Verifier.GetAccount(v.context(), account)
-	if hasProblem(err, "not-found") || err == nil && !slices.ContainsFunc(a.Credentials, credential.IsWorkingPasskey) {
+	if wire.ProblemName(err) == "not-found" || err == nil && !slices.ContainsFunc(a.Credentials, credential.IsWorkingPasskey) {
 		return staffMember{}, refusal{http.StatusForbidden, "The help desk takes only passkeys, and you have none that works. " +
 			"Add one in your account at " + d.Portal.URL + ", and then sign in again."}
 	}
@@ -219,7 +219,7 @@ func (d *Desk) verifyPasskey(v visit, step passkeyStep) (session, error) {
 	attempt := client.Attempt{Account: member.Account, SignIn: step.SignIn, Challenge: step.Challenge}
 	answer, err := d.signIns.Verify(v.context(), attempt, wire.Verification{Passkey: response})
 	switch {
-	case hasProblem(err, "ended", "not-found"), err == nil && answer.Outcome == wire.Ended:
+	case slices.Contains([]string{"ended", "not-found"}, wire.ProblemName(err)), err == nil && answer.Outcome == wire.Ended:
 		return session{}, spentSignIn{errSignInOver}
 	case client.IsRejection(err), err == nil && answer.Outcome != wire.Accepted:
 		d.Log.Info("sign-in refused", "reason", "the passkey is refused", "login", member.Login, "address", guard.ClientAddress(v.r))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -84,7 +85,8 @@ func (d *Desk) findSubjectByLogin(ctx context.Context, login string) (subject, e
 	} else if err != nil {
 		return subject{}, err
 	}
-	if s.Account, err = d.Keys.Helpdesk.GetAccount(ctx, account); hasProblem(err, "not-found") || s.Refusal == directory.ErrAccountTaken {
+	s.Account, err = d.Keys.Helpdesk.GetAccount(ctx, account)
+	if wire.ProblemName(err) == "not-found" || s.Refusal == directory.ErrAccountTaken {
 		s.Account, err = nil, nil
 	}
 	return s, err
@@ -95,7 +97,7 @@ func (d *Desk) findSubjectByAccount(ctx context.Context, account string) (subjec
 		return subject{}, errNobody
 	}
 	a, err := d.Keys.Helpdesk.GetAccount(ctx, account)
-	if hasProblem(err, "not-found", "invalid") {
+	if slices.Contains([]string{"not-found", "invalid"}, wire.ProblemName(err)) {
 		return subject{}, errNobody
 	} else if err != nil || d.Directory == nil {
 		return subject{Account: a}, err
@@ -131,7 +133,7 @@ func (d *Desk) hasOtherAccount(ctx context.Context, person directory.Person, a *
 		return false, err
 	}
 	own, err := d.Keys.Verifier.GetAccount(ctx, name) // the tenant may fold names
-	if hasProblem(err, "not-found") {
+	if wire.ProblemName(err) == "not-found" {
 		return true, nil
 	}
 	return err == nil && own.Account != a.Account, err

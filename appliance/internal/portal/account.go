@@ -175,7 +175,7 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 	}
 	answer, done, err := p.submitChange(r, c)
 	switch do := c.form.Get("do"); {
-	case problemName(err) == "step-up" && !c.steppedUp:
+	case wire.ProblemName(err) == "step-up" && !c.steppedUp:
 		p.beginStepUp(w, r, c)
 	case err != nil && do == "add-created-passkey":
 		p.redirectHome(w, r, p.enrolment.explainPasskeyRefusal(err))

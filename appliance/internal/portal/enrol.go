@@ -159,7 +159,7 @@ func (p *enrolmentFlow) redeemInvitation(w http.ResponseWriter, r *http.Request,
 // showInvitationError shows why an invitation didn't work, if there is an error. Only the problems that it names need a right token. All
 // other refusals get one page, so that they tell nothing about the name.
 func (p *enrolmentFlow) showInvitationError(w http.ResponseWriter, r *http.Request, l letters.Link, err error) (wrong bool) {
-	switch problemName(err) {
+	switch wire.ProblemName(err) {
 	case "invitation-waits":
 		page := notePage("note.invitation-later")
 		if a, err := p.Cluster.GetAccount(r.Context(), l.Account); err == nil && a.Invitation != nil {

@@ -52,7 +52,7 @@ func (p *enrolmentFlow) readIssuedCodes(w http.ResponseWriter, r *http.Request) 
 	}
 
 	a, err := p.Cluster.GetAccount(r.Context(), issued.Account)
-	if problemName(err) == "not-found" || err == nil && !issued.isValidFor(a) {
+	if wire.ProblemName(err) == "not-found" || err == nil && !issued.isValidFor(a) {
 		return issuedCodes{}, nil, nil
 	}
 	return issued, a, err

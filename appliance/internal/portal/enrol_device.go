@@ -72,7 +72,7 @@ func (p *deviceSetup) redeemDevicePass(ctx context.Context, account, sealed stri
 		return none, deviceapp.ErrPass
 	}
 	a, err := p.Cluster.GetAccount(ctx, account)
-	if problemName(err) == "not-found" || err == nil && !pass.isValidFor(a) {
+	if wire.ProblemName(err) == "not-found" || err == nil && !pass.isValidFor(a) {
 		return none, deviceapp.ErrPass
 	} else if err != nil {
 		return none, err

@@ -118,7 +118,7 @@ func (p *enrolmentFlow) checkInvitation(r *http.Request, l letters.Link) invitat
 // readInvitationState returns the state of an invitation. It is zero if the cluster doesn't answer.
 func (p *enrolmentFlow) readInvitationState(r *http.Request, l letters.Link) (state invitationState) {
 	a, err := p.Cluster.GetAccount(r.Context(), l.Account)
-	if name := problemName(err); err != nil {
+	if name := wire.ProblemName(err); err != nil {
 		return invitationState{IsOver: name == "not-found" || name == "invalid"}
 	}
 
@@ -155,7 +155,7 @@ func (p *enrolmentFlow) saveNextPasskey(w http.ResponseWriter, r *http.Request, 
 	switch {
 	case err == nil:
 		p.leaveEnrolment(w, r, c.Account, enrolledPage)
-	case problemName(err) == "step-up" && r.URL.Path == "/passkey":
+	case wire.ProblemName(err) == "step-up" && r.URL.Path == "/passkey":
 		carry, _ := json.Marshal(waitingPasskey{c, response}) // strings and times
 		p.secondFactor.begin(w, r, stepRequest{
 			For: nextPasskeyStep, Account: c.Account, Name: c.Login, Change: true, Carry: string(carry),

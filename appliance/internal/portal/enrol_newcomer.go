@@ -46,7 +46,7 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 				return true
 			}
 		}
-	case problemName(err) != "not-found" || !n.mayCreateAccount:
+	case wire.ProblemName(err) != "not-found" || !n.mayCreateAccount:
 		return false
 	}
 	entering := n.from

@@ -131,7 +131,7 @@ func (p *enrolmentFlow) saveFirstPasskey(w http.ResponseWriter, r *http.Request,
 		return
 	}
 	answer, err := p.Cluster.AddCredential(web.Once(r), c.Account, q)
-	if name := problemName(err); name == "invalid" || name == "policy" {
+	if name := wire.ProblemName(err); name == "invalid" || name == "policy" {
 		p.showPasskeyCreation(w, r, c, p.explainPasskeyRefusal(err))
 		return
 	} else if err != nil {
@@ -156,7 +156,7 @@ func (p *enrolmentFlow) explainPasskeyRefusal(err error) flash {
 	said, _ := p.logAndExplainError("adding a passkey", err)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Named("invalid") && len(problem.Errors) > 0 {
 		return errorFlash("passkey.invalid", "reason", problem.Errors[0].Reason)
-	} else if problemName(err) == "policy" {
+	} else if wire.ProblemName(err) == "policy" {
 		return errorFlash(passkeyPolicyText)
 	}
 	return said

@@ -9,6 +9,7 @@ import (
 	"github.com/nyaruka/phonenumbers"
 
 	"strongroom.internal/api/typed"
+	"strongroom.internal/api/wire"
 )
 
 // phoneNumbers checks the numbers that people type, and explains why one is refused.
@@ -56,7 +57,7 @@ func (p *phoneNumbers) findPhoneProblem(asTyped string) string {
 // explainPhoneRefusal says why the cluster hasn't added a number.
 func (p *phoneNumbers) explainPhoneRefusal(err error) flash {
 	said, _ := p.logAndExplainError("adding a phone", err)
-	if problemName(err) == "invalid" {
+	if wire.ProblemName(err) == "invalid" {
 		return errorFlash("phone.invalid").at("number")
 	}
 	return said

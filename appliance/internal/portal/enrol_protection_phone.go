@@ -101,7 +101,7 @@ func (p *protection) confirmFirstPhone(w http.ResponseWriter, r *http.Request, f
 
 func (p *protection) showFirstPhoneFailure(w http.ResponseWriter, r *http.Request, f firstPhone, answer *wire.Answer, err error) {
 	switch {
-	case problemName(err) == "step-up":
+	case wire.ProblemName(err) == "step-up":
 		p.showMessage(w, r, http.StatusBadRequest, firstPhoneLatePage)
 	case err != nil && r.PostForm.Has("number"):
 		p.showFirstPhone(w, r, f, p.phoneNumbers.explainPhoneRefusal(err))

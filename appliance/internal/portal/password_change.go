@@ -99,7 +99,7 @@ func (p *passwordChange) isOwnerOfSession(r *http.Request, person directory.Pers
 	if err == nil {
 		own, err = p.Cluster.GetAccount(r.Context(), name) // the tenant may fold names
 	}
-	if directory.RefusalOf(err) != "" || problemName(err) == "not-found" {
+	if directory.RefusalOf(err) != "" || wire.ProblemName(err) == "not-found" {
 		return false, nil
 	}
 	return err == nil && own.Account == s.Account, err

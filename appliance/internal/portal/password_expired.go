@@ -119,7 +119,7 @@ func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Requ
 		return
 	}
 	switch a, err := p.Cluster.GetAccount(r.Context(), renewal.Account); {
-	case err != nil && problemName(err) != "not-found":
+	case err != nil && wire.ProblemName(err) != "not-found":
 		p.showCallError(w, r, "reading an account", err)
 	case err != nil || !renewal.Record.isValidFor(a):
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)

@@ -143,7 +143,7 @@ func (p *passwordResetFlow) grantPasswordReset(ctx context.Context, call devicea
 	signed := &wire.Signed{By: call.Device.ID, TimeMS: q.TimeMS, Signature: q.Signature, LocalPresence: "present"}
 	answer, err := p.Cluster.Verify(ctx, call.Account.Account, wire.Verification{SignIn: q.SignIn, Signed: signed})
 	switch {
-	case problemName(err) == "policy":
+	case wire.ProblemName(err) == "policy":
 		_ = p.Cluster.CancelSignIn(ctx, call.Account.Account, q.SignIn) // otherwise it expires
 		if from := call.Device.Device.PasswordResetFrom; time.Now().Before(from) {
 			return nil, refuseUntil("reset-waits", from)

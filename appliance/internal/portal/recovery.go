@@ -168,7 +168,7 @@ func (p *recoveryFlow) findAccountToRecover(w http.ResponseWriter, r *http.Reque
 	case directory.RefusalOf(err) != "":
 		p.Log.Warn("refused", "login", person.Login, "reason", err)
 		return nil, flash{Sentences: twoAccountsPage.Body, Bad: true}
-	case err != nil && problemName(err) != "not-found":
+	case err != nil && wire.ProblemName(err) != "not-found":
 		refusal, _ = p.logAndExplainError("reading an account", err)
 		return nil, refusal
 	case err != nil || isNewcomer(a) || a.Managed && !slices.ContainsFunc(a.Credentials, credential.IsFactor):
@@ -224,7 +224,7 @@ func (p *recoveryFlow) showRecovery(w http.ResponseWriter, r *http.Request, pass
 		return
 	}
 	recovery, err := p.readAndVouchForRecovery(r, pass)
-	if err != nil && problemName(err) != "not-found" {
+	if err != nil && wire.ProblemName(err) != "not-found" {
 		p.showCallError(w, r, "reading a recovery", err)
 		return
 	}
@@ -300,7 +300,7 @@ func (p *recoveryFlow) explainRecoveryAnswer(answer *wire.Answer, err error, suc
 
 func (p *recoveryFlow) withdrawRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	err := p.Cluster.WithdrawRecovery(web.Once(r), pass.Account, pass.Recovery)
-	switch name := problemName(err); {
+	switch name := wire.ProblemName(err); {
 	case name == "ended" || name == "not-found":
 		p.showRecoveryIsOver(w, r, notePage("note.recovery-over"))
 	case err != nil:

@@ -65,7 +65,7 @@ func (p *recoveryFlow) openReadyRecovery(w http.ResponseWriter, r *http.Request,
 		return pass, errRecoveryLink
 	}
 	switch recovery, err := p.readAndVouchForRecovery(r, pass); {
-	case problemName(err) == "not-found":
+	case wire.ProblemName(err) == "not-found":
 		return pass, errRecoveryOver
 	case err != nil:
 		return pass, err

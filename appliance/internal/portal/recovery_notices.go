@@ -116,7 +116,7 @@ func (p *notices) findAddressee(ctx context.Context, account string) (directory.
 	reading, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	a, err := p.Cluster.GetAccount(reading, account)
-	if problemName(err) == "not-found" {
+	if wire.ProblemName(err) == "not-found" {
 		a, err = &wire.Account{Account: account}, nil
 	}
 	if err != nil {

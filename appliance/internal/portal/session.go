@@ -105,7 +105,7 @@ func (p *sessions) takeProof(w http.ResponseWriter, r *http.Request, s *session,
 // After a rename, it updates s.Name.
 func (p *sessions) findAccountUnlessEnded(ctx context.Context, s *session) (*wire.Account, error) {
 	a, err := p.Cluster.GetAccount(ctx, s.Account)
-	if problemName(err) == "not-found" || err == nil && !p.refreshSession(s, a) {
+	if wire.ProblemName(err) == "not-found" || err == nil && !p.refreshSession(s, a) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

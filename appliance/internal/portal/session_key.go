@@ -49,7 +49,7 @@ func (p *site) endClusterSession(ctx context.Context, account, id string) error 
 	if id == "" {
 		return nil
 	}
-	if _, err := p.Cluster.EndSession(ctx, account, id); problemName(err) != "not-found" {
+	if _, err := p.Cluster.EndSession(ctx, account, id); wire.ProblemName(err) != "not-found" {
 		return err
 	}
 	return nil

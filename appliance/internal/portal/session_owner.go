@@ -75,7 +75,7 @@ func (p *people) checkOwner(ctx context.Context, a *wire.Account, found personRe
 // checkOwnerByName is checkOwner for an account that may not exist. It asks the directory in any case, so that a stranger can't tell.
 func (p *people) checkOwnerByName(ctx context.Context, account string, found personRef) (login string, err error) {
 	a, err := p.Cluster.GetAccount(ctx, account)
-	if name := problemName(err); name == "not-found" || name == "invalid" {
+	if name := wire.ProblemName(err); name == "not-found" || name == "invalid" {
 		a, err = &wire.Account{Account: account}, nil
 	}
 	if err != nil {

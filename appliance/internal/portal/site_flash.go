@@ -73,7 +73,7 @@ func adviseNextCode(said flash, err error) flash {
 
 // findTextOfError returns the id of the text for a failed call; empty for an error that isn't for people.
 func findTextOfError(err error) string {
-	switch id := "problem." + problemName(err); {
+	switch id := "problem." + wire.ProblemName(err); {
 	case errors.Is(err, client.ErrUnknownOutcome):
 		return "error.unknown-outcome"
 	case errors.Is(err, client.ErrOverloaded):
@@ -84,14 +84,6 @@ func findTextOfError(err error) string {
 		return "error.unavailable"
 	case texts.Exists(id):
 		return id
-	}
-	return ""
-}
-
-// problemName is the end of a problem's type; empty for any other error.
-func problemName(err error) string {
-	if p, ok := errors.AsType[*client.Problem](err); ok {
-		return p.Type[strings.LastIndex(p.Type, ":")+1:]
 	}
 	return ""
 }

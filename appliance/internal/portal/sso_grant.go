@@ -122,7 +122,7 @@ func (p *tokenEndpoints) presentGrant(ctx context.Context, c *oidc.Client, g *au
 	ctx = client.WithAddress(ctx, g.SeenFrom.String())
 	answer, err := p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
 
-	switch name := problemName(err); {
+	switch name := wire.ProblemName(err); {
 	case name == "refused-by-rule":
 		return g.explainRefusal()
 	case name == "not-found", name == "policy", name == "invalid":

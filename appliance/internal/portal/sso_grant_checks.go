@@ -34,7 +34,7 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 	}
 
 	a, err := p.Cluster.GetAccount(ctx, g.Account)
-	if problemName(err) == "not-found" {
+	if wire.ProblemName(err) == "not-found" {
 		err = errSignInEnded
 	}
 	if err == nil && g.mayBePassedOn(a) {

@@ -145,7 +145,7 @@ func (p *waivers) handleOfferForm(w http.ResponseWriter, r *http.Request) {
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 	switch {
-	case err != nil && problemName(err) != "not-found":
+	case err != nil && wire.ProblemName(err) != "not-found":
 		p.admission.failStep(w, r, s, "reading an account", err)
 	case err != nil || a.Waiver == nil || a.Person == nil || a.Person.ID != s.Person.ID:
 		p.admission.refuse(w, r, s, http.StatusBadRequest, signInOverPage)
@@ -201,7 +201,7 @@ func (p *waivers) mailInvitation(r *http.Request, person directory.Person, a *wi
 	}
 	claim := wire.NewInvitation{Mail: a.Directory.Mails + 1, ExpiresAt: time.Now().Add(mailedInvitationLife)}
 	switch err := p.claimAndSend(r.Context(), person, a.Account, claim); {
-	case problemName(err) == "exists":
+	case wire.ProblemName(err) == "exists":
 		return infoFlash("waiver.has-link")
 	case err != nil:
 		p.Log.Error("mailing an invitation", "login", person.Login, "error", err)

@@ -163,7 +163,7 @@ func (p *secondFactor) reuseProof(w http.ResponseWriter, r *http.Request, q step
 }
 
 func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
-	switch name := problemName(err); {
+	switch name := wire.ProblemName(err); {
 	case name == "ended" || name == "not-found" || err == nil && answer.Outcome == wire.Ended:
 		if !p.reopenStep(w, r, s) {
 			p.showEndedStep(w, r, s)

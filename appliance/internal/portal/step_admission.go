@@ -25,7 +25,7 @@ type admission struct {
 // It sets the step's Login, and its Name if that is empty.
 func (p *admission) requireAccount(w http.ResponseWriter, r *http.Request, q *stepRequest) (_ *wire.Account, ok bool) {
 	a, err := p.Cluster.GetAccount(r.Context(), q.Account)
-	if problemName(err) == "not-found" {
+	if wire.ProblemName(err) == "not-found" {
 		p.refuseWithoutFactor(w, r, *q, a)
 		return nil, false
 	}

@@ -105,7 +105,7 @@ func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) 
 // spendDeviceStep lets the page work once. Nodes don't remember challenges, so they would accept the same signature again.
 func (p *secondFactor) spendDeviceStep(r *http.Request, d deviceStep) (isOpen bool, _ error) {
 	a, err := p.Cluster.GetAccount(r.Context(), d.Step.Account)
-	if problemName(err) == "not-found" {
+	if wire.ProblemName(err) == "not-found" {
 		return false, nil
 	} else if err != nil || time.Since(d.Issued) > deviceStepLifetime || !d.Record.isValidFor(a) {
 		return false, err

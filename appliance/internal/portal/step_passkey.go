@@ -128,7 +128,7 @@ func (p *secondFactor) handlePasskeyForm(w http.ResponseWriter, r *http.Request,
 		p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn))
 	case err == nil && answer.Outcome == wire.Wrong:
 		p.showStep(w, r, s, errorFlash("passkey.refused"), http.StatusBadRequest)
-	case problemName(err) == "policy":
+	case wire.ProblemName(err) == "policy":
 		p.showStep(w, r, s, p.admission.explainRefusalByPolicy(r, s.stepRequest), http.StatusBadRequest)
 	default:
 		p.showStepFailure(w, r, s, answer, err)

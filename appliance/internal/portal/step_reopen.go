@@ -46,7 +46,7 @@ func (p *secondFactor) wasOnlyEvicted(r *http.Request, s step) bool {
 	}
 
 	_, err := p.Cluster.GetSignIn(r.Context(), s.Account, s.SignIn, wire.SignInQuery{})
-	if problemName(err) != "not-found" {
+	if wire.ProblemName(err) != "not-found" {
 		return false
 	}
 

@@ -55,7 +55,7 @@ func (p *secondFactor) readSignInState(r *http.Request, awaited awaitedSignIn) s
 	switch {
 	case err == nil:
 		return in.State
-	case problemName(err) == "not-found":
+	case wire.ProblemName(err) == "not-found":
 		return signInForgotten
 	}
 	return wire.SignInOpen

@@ -29,16 +29,16 @@ func (im *Import) Check(ctx context.Context, rows []*Row, policy *wire.Policy) e
 		request, cancel := im.newRequestContext(ctx, "")
 		a, err := im.Cluster.GetAccount(request, name)
 		cancel()
-		rows[0].hasNoAccount = isProblem(err, "not-found")
+		rows[0].hasNoAccount = wire.ProblemName(err) == "not-found"
 		why := ""
 		switch {
-		case isProblem(err, "not-found") && !im.NamesAsWritten && Doubt(name) != "":
+		case wire.ProblemName(err) == "not-found" && !im.NamesAsWritten && Doubt(name) != "":
 			why = "its account does not exist and is not created: " + Doubt(name) + AsWrittenAdvice
-		case isProblem(err, "not-found") && im.Create:
+		case wire.ProblemName(err) == "not-found" && im.Create:
 			a = &wire.Account{}
-		case isProblem(err, "not-found"):
+		case wire.ProblemName(err) == "not-found":
 			why = "its account does not exist"
-		case isProblem(err, "invalid"):
+		case wire.ProblemName(err) == "invalid":
 			why = "the tenant doesn't allow its account's name"
 		case err != nil:
 			return err

@@ -58,7 +58,7 @@ func (im *Import) checkEarlierImport(ctx context.Context, r *Row) error {
 	request, cancel := im.newRequestContext(ctx, "")
 	defer cancel()
 	a, err := im.Cluster.GetAccount(request, earlier.account)
-	if err != nil && !isProblem(err, "not-found") {
+	if err != nil && wire.ProblemName(err) != "not-found" {
 		return err
 	}
 	isHeld := err == nil && slices.ContainsFunc(a.Credentials, func(c wire.Credential) bool { return c.ID == earlier.credential })

@@ -232,7 +232,7 @@ func (im *Import) resolveUnknownOutcome(ctx context.Context, r *Row) (again bool
 	request, cancel := im.newRequestContext(ctx, "")
 	defer cancel()
 	a, err := im.Cluster.GetAccount(request, r.Account)
-	if err != nil && !isProblem(err, "not-found") {
+	if err != nil && wire.ProblemName(err) != "not-found" {
 		return false, err
 	}
 	if a == nil {
@@ -266,12 +266,6 @@ func toWireAuthenticator(p otp.Params) wire.Authenticator {
 	return wire.Authenticator{
 		Type: p.Mode.String(), Algorithm: p.Hash.String(), Digits: int(p.Digits), Period: int(p.Period),
 	}
-}
-
-// isProblem reports whether err is a node's problem of that name.
-func isProblem(err error, problem string) bool {
-	var p *client.Problem
-	return errors.As(err, &p) && p.Named(problem)
 }
 
 // describeRefusal puts a node's decision into words, without the request's id.

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/hsm/otp"
 )
@@ -142,7 +143,7 @@ func TestRunStops(t *testing.T) {
 		"a closed door": {
 			func(*rig) { f.closed = true },
 			map[Outcome]int{Left: 6},
-			func(err error) bool { return isProblem(err, "policy") },
+			func(err error) bool { return wire.ProblemName(err) == "policy" },
 		},
 		"nobody there": {
 			func(g *rig) { g.client, g.timeout = nowhere(t), 100*time.Millisecond },

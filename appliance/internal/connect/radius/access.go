@@ -2,7 +2,6 @@ package radius
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -105,7 +104,7 @@ func (x *exchange) admitPerson(ctx context.Context, a attempt, person *Person) (
 	}
 	if admission.IsDenied { // the cluster refuses this, and logs it
 		who := client.Prompt{Account: person.Account, Service: x.from.Service, Address: a.address}
-		if _, _, err := x.cluster.AskForCodeAndReport(ctx, who); hasProblem(err, "rules-changed") {
+		if _, _, err := x.cluster.AskForCodeAndReport(ctx, who); wire.ProblemName(err) == "rules-changed" {
 			return ctx, &reply{dependsOnRules: true}
 		}
 	}
@@ -157,9 +156,4 @@ func (x exchange) waiveSignIn(ctx context.Context, person Person, waiver *Waiver
 	}
 	x.logAnswer("Access-Accept", "why", wire.Waived, "entry", answer.Entry)
 	return reply{code: layeh.CodeAccessAccept, prompt: waiver.Reminder, attributes: x.from.attributesForGroups(person.Groups), groups: x.groups}
-}
-
-func hasProblem(err error, name string) bool {
-	problem, is := errors.AsType[*wire.Problem](err)
-	return is && problem.Named(name)
 }

@@ -260,9 +260,9 @@ func (x exchange) encodeState(name, signIn string) string {
 // refused, the gateway's other server may still work.
 func (x exchange) replyToClusterError(err error) reply {
 	switch {
-	case hasProblem(err, "rules-changed"):
+	case wire.ProblemName(err) == "rules-changed":
 		return reply{dependsOnRules: true}
-	case hasProblem(err, "refused-by-rule"):
+	case wire.ProblemName(err) == "refused-by-rule":
 		return x.rejectByRule("an access rule refuses the method")
 	}
 	if problem, _ := errors.AsType[*wire.Problem](err); client.IsRejection(err) {

@@ -62,5 +62,5 @@ func (x exchange) lacksCredentials(ctx context.Context, account string) bool {
 	defer cancel()
 
 	found, err := x.cluster.GetAccount(ctx, account)
-	return hasProblem(err, "not-found") || err == nil && len(found.Credentials) == 0
+	return wire.ProblemName(err) == "not-found" || err == nil && len(found.Credentials) == 0
 }

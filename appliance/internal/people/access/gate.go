@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -123,11 +122,6 @@ func (r Request) newFacts() facts {
 		f.address = r.Address.Unmap().WithZone("")
 	}
 	return f
-}
-
-func hasProblem(err error, names ...string) bool {
-	problem, is := errors.AsType[*wire.Problem](err)
-	return is && slices.ContainsFunc(names, problem.Named)
 }
 
 type addressContext struct{}

@@ -58,7 +58,7 @@ func (g *Gate) readAccount(ctx context.Context, name string) (*wire.Account, err
 		return nil, nil
 	}
 	a, err := g.Cluster.GetAccount(ctx, name)
-	if hasProblem(err, "not-found", "invalid") {
+	if slices.Contains([]string{"not-found", "invalid"}, wire.ProblemName(err)) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("reading an account: %w", err)

@@ -2,7 +2,6 @@ package directory
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,7 +38,7 @@ func (p Person) findAccount(ctx context.Context, cluster *client.Client, read ma
 	switch {
 	case err == nil:
 		found.WithID = byID.Account
-	case !hasProblem(err, "not-found"):
+	case wire.ProblemName(err) != "not-found":
 		return "", fmt.Errorf("looking for a person's account: %w", err)
 	case isTaken:
 		if found.NamedByID, err = readCandidate(ctx, cluster, p.ID, read); err != nil {
@@ -65,7 +64,7 @@ func readCandidate(
 	ctx context.Context, cluster *client.Client, name string, read map[string]*wire.Account,
 ) (*Candidate, error) {
 	a, err := cluster.GetAccount(ctx, name)
-	if hasProblem(err, "not-found", "invalid") {
+	if slices.Contains([]string{"not-found", "invalid"}, wire.ProblemName(err)) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("looking for a person's account: %w", err)
@@ -88,7 +87,7 @@ func (p Person) CreateAccount(ctx context.Context, cluster *client.Client, accou
 	if p.ID != "" {
 		owner := p.AsOwnerOf(account)
 		a, err := cluster.PutAccount(client.WithIdempotencyKey(ctx, ""), account, wire.NewAccount{Person: &owner})
-		if !hasProblem(err, "person-fixed") {
+		if wire.ProblemName(err) != "person-fixed" {
 			return a, err
 		}
 	}
@@ -97,11 +96,6 @@ func (p Person) CreateAccount(ctx context.Context, cluster *client.Client, accou
 		return nil, ErrAccountTaken
 	}
 	return a, err
-}
-
-func hasProblem(err error, names ...string) bool {
-	problem, is := errors.AsType[*wire.Problem](err)
-	return is && slices.ContainsFunc(names, problem.Named)
 }
 
 // accountsPerPage is the API's maximum.

@@ -103,16 +103,8 @@ func (app *App) logAndExplainError(call string, err error) (_ *Refusal, status i
 	}
 	if client.IsRejection(err) {
 		app.Log.Info("the cluster refuses a call of the app", "call", call, "refused", err)
-		return &Refusal{Name: problemName(err)}, http.StatusBadRequest
+		return &Refusal{Name: wire.ProblemName(err)}, http.StatusBadRequest
 	}
 	app.Log.Error("answering a call of the app", "call", call, "error", err)
 	return errUnavailable, http.StatusServiceUnavailable
-}
-
-// problemName is the end of a problem's type; empty for any other error.
-func problemName(err error) string {
-	if p, ok := errors.AsType[*client.Problem](err); ok {
-		return strings.TrimPrefix(p.Type, wire.ProblemPrefix)
-	}
-	return ""
 }

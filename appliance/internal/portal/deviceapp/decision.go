@@ -29,7 +29,7 @@ func (app *App) carryDecision(ctx context.Context, call DeviceCall, q *decisionC
 		Decision: q.Decision, Reason: q.Reason, Signed: &wire.Signed{By: call.Device.ID, TimeMS: q.TimeMS, Signature: q.Signature},
 	})
 	switch {
-	case problemName(err) == "not-found", err == nil && answer.Outcome != wire.Done:
+	case wire.ProblemName(err) == "not-found", err == nil && answer.Outcome != wire.Done:
 		return nil, errEnded
 	case err != nil:
 		return nil, err

@@ -176,7 +176,7 @@ func (app *App) addByInvitation(ctx context.Context, q *enrolCall, device *wire.
 
 	request := wire.NewCredential{Device: device, Invitation: token}
 	answer, err := app.Cluster.AddCredential(q.withIdempotencyKey(ctx), q.Account, request)
-	switch problemName(err) {
+	switch wire.ProblemName(err) {
 	case "invitation-waits":
 		return nil, app.explainInvitationWait(ctx, q.Account)
 	case "not-eligible", "policy", "limit":

@@ -34,7 +34,7 @@ func (app *App) addByPass(ctx context.Context, q *enrolCall, device *wire.Device
 	defer cancel()
 	same := enrolCall{Account: q.Account, Pass: q.Pass, Device: NewDevice{PublicKey: device.PublicKey}} // so another name is no new request
 	answer, err := app.Cluster.AddCredential(client.WithStepUp(same.withIdempotencyKey(ctx), pass.StepUp), q.Account, wire.NewCredential{Device: device})
-	switch name := problemName(err); {
+	switch name := wire.ProblemName(err); {
 	case name == "step-up" || name == "idempotency-key-reused":
 		return nil, ErrPass
 	case err != nil:

@@ -123,7 +123,7 @@ func (app *App) fetchDevice(ctx context.Context, name deviceName) (*wire.Account
 		return nil, nil, nil
 	}
 	account, err := app.Cluster.GetAccount(ctx, name.Account)
-	if problemName(err) == "not-found" {
+	if wire.ProblemName(err) == "not-found" {
 		return nil, nil, nil
 	} else if err != nil {
 		return nil, nil, err
