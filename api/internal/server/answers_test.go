@@ -110,7 +110,7 @@ func TestProblemsSayWhichLimitWasPassed(t *testing.T) {
 		}
 	}
 	got := send(t, c, "PUT"+at+"/v1/log/witnesses", `{"witnesses":[`+strings.Repeat("1,", 30000)+`1]}`)
-	if p := problemIn(t, got); len(p.Errors) != maxFieldErrors || !strings.Contains(p.Detail, "first 20 of 3000") || len(got.body) > 4096 {
+	if p := problemIn(t, got); len(p.Errors) != maxFieldErrors || !strings.Contains(p.Detail, "only the first 20") || len(got.body) > 4096 {
 		t.Errorf("%d errors in %d bytes: %s", len(p.Errors), len(got.body), p.Detail)
 	}
 }

@@ -189,7 +189,8 @@ func problemForError(err error) (wire.Problem, problemKind) {
 		p.Detail = d.detail
 	}
 	if len(fields) > maxFieldErrors {
-		p.Errors, p.Detail = fields[:maxFieldErrors], fmt.Sprintf("these are the first %d of %d errors", maxFieldErrors, len(fields))
+		p.Errors = fields[:maxFieldErrors]
+		p.Detail = fmt.Sprintf("these are only the first %d errors", maxFieldErrors)
 	}
 	if ended, is := errors.AsType[node.EndedError](err); is {
 		p.Detail = ended.Error()
