@@ -82,16 +82,14 @@ func (d *Document) AddLine(problem error, scopes ...string) error {
 
 // lineIndex finds the lines of a document's keys.
 type lineIndex struct {
-	lines     map[string]int
-	repeated  int // the first line that defines a key again
-	lineEnds  []int
-	isDefined map[string]bool
-	lastItem  map[string]int // of each list of tables
+	lines    map[string]int
+	lineEnds []int
+	lastItem map[string]int // of each list of tables
 }
 
 // indexLines stops at an error in the syntax.
 func indexLines(content []byte) *lineIndex {
-	x := &lineIndex{lines: map[string]int{}, isDefined: map[string]bool{}, lastItem: map[string]int{}}
+	x := &lineIndex{lines: map[string]int{}, lastItem: map[string]int{}}
 	for offset, b := range content {
 		if b == '\n' {
 			x.lineEnds = append(x.lineEnds, offset)
@@ -127,10 +125,7 @@ func (x *lineIndex) addKey(at Report, expression *unstable.Node) Report {
 			at = parent.Item(key, number-1)
 		}
 		if parts.IsLast() {
-			if x.isDefined[at.prefix] && x.repeated == 0 {
-				x.repeated = line
-			}
-			x.lines[at.prefix], x.isDefined[at.prefix] = line, true
+			x.lines[at.prefix] = line
 		}
 	}
 	return at

@@ -35,13 +35,14 @@ func explainSyntax(err error, content string) error {
 	message, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "toml: "), ": strconv.") // which quotes the value
 	var syntax interface{ Position() (line, column int) }
 	if !errors.As(err, &syntax) {
-		if line := indexLines([]byte(content)).repeated; line > 0 {
-			return fmt.Errorf("line %d: %s", line, message)
-		}
 		return errors.New(message)
 	}
 
 	number, column := syntax.Position()
+	if repetitionPattern.MatchString(message) { // the message names the key
+		return fmt.Errorf("line %d: %s", number, message)
+	}
+
 	message = rewordSyntax(message)
 	var line string
 	if lines := strings.Split(content, "\n"); number >= 1 && number <= len(lines) {
@@ -58,19 +59,23 @@ func explainSyntax(err error, content string) error {
 	return fmt.Errorf("line %d, column %d: %s", number, column, message)
 }
 
+// repetitionPattern matches the parser's messages about a key or a table that the file has twice.
+var repetitionPattern = regexp.MustCompile(`^(key|table) .* (already|should be a table)`)
+
 // syntaxAdvice replaces the parser's messages, which say what it has tried, and not what to write.
 var syntaxAdvice = []struct{ pattern, advice string }{
-	{`escape|unicode point|non-hex|character after`, "a backslash here has no meaning"},
+	{`escape`, "a backslash here has no meaning"},
+	{`keyword|must be quoted`, valueAdvice},
 	{`string`, "a quote isn't closed"},
-	{`array`, `a list needs commas and a closing bracket, as in ["one", "two"]`},
 	{`inline table`, `a table needs commas and a closing brace, as in { one = 1, two = 2 }`},
-	{`key|expected character [=\]]|expected value`, "a line must be KEY = VALUE, a [table], or a # comment"},
+	{`key|table name|end of input`, "a line must be KEY = VALUE, a [table], or a # comment"},
+	{`array`, `a list needs commas and a closing bracket, as in ["one", "two"]`},
 	{`date|time|hour|minute|second`, "this is no day such as 2031-03-01, and no time such as 2031-03-01T08:00:00Z"},
-	{
-		`number|float|digit|underscore|expected ('|newline)`,
-		"the value can't be read: text needs quotes, unlike a whole number, true, false, or a day such as 2031-03-01",
-	},
+	{`number|integer|float|digit|expected`, valueAdvice},
 }
+
+const valueAdvice = "the value can't be read: " +
+	"text needs quotes, unlike a whole number, true, false, or a day such as 2031-03-01"
 
 func rewordSyntax(message string) string {
 	for _, entry := range syntaxAdvice {
