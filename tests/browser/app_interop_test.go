@@ -13,24 +13,15 @@ func TestInteropAxeOnTheApp(t *testing.T) {
 	axe := rig.Shell(t, t.TempDir(), "npm install --silent --prefix . axe-core@4 && cat node_modules/axe-core/axe.min.js")
 	judge := func(b tab, screen string) {
 		shootApp(b, screen)
-		var isLoaded bool
-		if b.eval(`"axe" in window`, &isLoaded); !isLoaded {
-			b.eval(axe, nil)
+		if !b.eval[bool](`"axe" in window`) {
+			b.exec(axe)
 		}
 		b.forEachColourScheme(func(scheme string) {
-			var result struct {
-				Passes     []struct{}
-				Violations []struct {
-					ID    string
-					Nodes []struct{ HTML string }
-				}
-			}
-			b.await(rig.RunAxe, &result)
+			result := b.await[axeResult](rig.RunAxe)
 			if b.t.Logf("%s, %s: %d rules pass, %d violations", screen, scheme, len(result.Passes), len(result.Violations)); len(result.Violations) > 0 {
 				b.t.Errorf("%+v", result.Violations)
 			}
-			var tooWide []string
-			if b.eval(wide, &tooWide); len(tooWide) > 0 {
+			if tooWide := b.eval[[]string](wide); len(tooWide) > 0 {
 				b.t.Errorf("%s is too wide: %s", screen, tooWide)
 			}
 		})

@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"context"
 	"testing"
 
 	"github.com/chromedp/cdproto/webauthn"
@@ -42,8 +41,7 @@ func walkAppLock(t *testing.T, p *appPortal) {
 
 func (b appBrowser) expectNoSecretInStorage() {
 	b.t.Helper()
-	var isLocked bool
-	if b.await(storedDevice+`.then((device) => device.lock !== undefined && device.secret === undefined)`, &isLocked); !isLocked {
+	if !b.await[bool](storedDevice + `.then((device) => device.lock !== undefined && device.secret === undefined)`) {
 		b.t.Error("the app has stored the secret of its key, or no lock")
 	}
 }
@@ -51,13 +49,9 @@ func (b appBrowser) expectNoSecretInStorage() {
 // countUnlocks returns the signature counter of the phone's only passkey.
 func (b appBrowser) countUnlocks(screenLock key) (count int64) {
 	b.t.Helper()
-	b.do("reading the passkey", chromedp.ActionFunc(func(ctx context.Context) error {
-		passkeys, err := webauthn.GetCredentials(screenLock).Do(ctx)
-		for _, passkey := range passkeys {
-			count += passkey.SignCount
-		}
-		return err
-	}))
+	for _, passkey := range b.listPasskeys(screenLock) {
+		count += int64(passkey.SignCount)
+	}
 	return count
 }
 
@@ -85,7 +79,8 @@ func useLockedApp(phone appBrowser, ann rig.Person, screenLock key) {
 
 // renewTokenOfLockedApp spoils the token, as a new secret of the portal does.
 func renewTokenOfLockedApp(phone appBrowser) {
-	phone.await(`import("/key/device.js").then((device) => device.updateDevice({token: "of another secret"}))`, nil)
+	phone.await[chromedp.Void](`import("/key/device.js").then((device) =>
+		device.updateDevice({token: "of another secret"}))`)
 	phone.openApp()
 	phone.seeScreen("needs-token", "Unlock to connect again")
 	phone.tap("#reconnect")
@@ -94,7 +89,7 @@ func renewTokenOfLockedApp(phone appBrowser) {
 
 // failToUnlock comes after the uses that work, because the authenticator blocks itself after these tries.
 func failToUnlock(phone appBrowser, ann rig.Person, screenLock key) {
-	phone.do("showing another face", webauthn.SetUserVerified(screenLock, false))
+	phone.setUserVerified(screenLock, false)
 	ann.Begin(0, rig.NewMac)
 	phone.tap("#allow")
 	phone.seeScreen("stays-locked", "The app stays locked")
@@ -105,7 +100,8 @@ func failToUnlock(phone appBrowser, ann rig.Person, screenLock key) {
 }
 
 func eraseAppWithoutPasskey(phone appBrowser, screenLock key) {
-	phone.do("deleting the passkey", webauthn.ClearCredentials(screenLock))
+	phone.call("deleting the passkey", webauthn.ClearCredentials,
+		webauthn.ClearCredentialsParams{AuthenticatorID: screenLock})
 	phone.tap("#this-device")
 	phone.tap("#sign-out")
 	phone.tap("#confirm")

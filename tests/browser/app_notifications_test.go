@@ -47,16 +47,16 @@ func walkAppNotifications(t *testing.T, p *appPortal) {
 	phone.enrolByInvitation(link)
 	phone.seeScreen("home-asks-for-notifications", "Get notified of requests")
 
-	phone.eval(`localStorage.pushHost = "127.0.0.1:1"`, nil)
+	phone.exec(`localStorage.pushHost = "127.0.0.1:1"`)
 	phone.tap("#turn-on")
 	phone.see("#bell .problem", "doesn’t send notifications to this browser")
-	phone.eval(fmt.Sprintf(`localStorage.pushHost = %q; delete localStorage.subscription`, service.Host), nil)
+	phone.exec(fmt.Sprintf(`localStorage.pushHost = %q; delete localStorage.subscription`, service.Host))
 	phone.tap("#turn-on")
 	first := awaitOtherSubscription(ann, "")
 
 	// The browser drops its subscription without a word. The next start notices that, and the next use of the key stores the new one.
 	phone.until("the end of the card", `!document.querySelector("#bell")`)
-	phone.eval(`delete localStorage.subscription`, nil)
+	phone.exec(`delete localStorage.subscription`)
 	phone.openApp()
 	phone.seeScreen("notifications-stopped", "Notifications have stopped")
 	if listDevices(ann)[0].Device.Push != first {
@@ -87,15 +87,14 @@ func TestAppKeepsItsSubscriptionWhileThePermissionIsUndecided(t *testing.T) {
 	phone := p.newPhone(t, androidAgent)
 	phone.runOnEachPage(fakePushManager)
 	phone.enrolByInvitation(link)
-	phone.eval(fmt.Sprintf(`localStorage.pushHost = %q`, service.Host), nil)
+	phone.exec(fmt.Sprintf(`localStorage.pushHost = %q`, service.Host))
 	phone.tap("#turn-on")
 	stored := awaitOtherSubscription(ann, "")
 	phone.until("the end of the card", `!document.querySelector("#bell")`)
 
 	for _, c := range []struct{ permission, want string }{{"default", stored}, {"denied", ""}} {
-		var isDone bool
-		phone.await(fmt.Sprintf(`(localStorage.permission = %q,
-			import("/key/notifications.js").then((module) => module.resendSubscription()).then(() => true))`, c.permission), &isDone)
+		phone.await[bool](fmt.Sprintf(`(localStorage.permission = %q,
+			import("/key/notifications.js").then((module) => module.resendSubscription()).then(() => true))`, c.permission))
 		if got := listDevices(ann)[0].Device.Push; got != c.want {
 			t.Errorf("with the permission %s, the subscription is %q; want %q", c.permission, got, c.want)
 		}

@@ -55,8 +55,7 @@ func (b appBrowser) capture(width int64) image.Image {
 	b.t.Helper()
 	b.do("sizing the window", chromedp.EmulateViewport(width, phoneHeight))
 	b.until("the end of the animations", `document.getAnimations().every((a) => a.playState !== "running" || a.effect.getTiming().iterations > 1)`)
-	var encoded []byte
-	b.do("looking at the window", chromedp.CaptureScreenshot(&encoded))
+	encoded := b.run("looking at the window", chromedp.CaptureScreenshot())
 	screen, err := png.Decode(bytes.NewReader(encoded))
 	rig.Check(b.t, err)
 	return screen

@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"log"
@@ -100,7 +99,8 @@ func (p *appPortal) newPhone(t *testing.T, userAgent string) appBrowser {
 	t.Helper()
 	b := appBrowser{p.lab.window(t), p}
 	b.watch()
-	b.do("becoming a phone", emulation.SetUserAgentOverride(userAgent), chromedp.EmulateViewport(phoneWidth, phoneHeight))
+	b.call("becoming a phone", emulation.SetUserAgentOverride, emulation.SetUserAgentOverrideParams{UserAgent: userAgent})
+	b.do("sizing the window", chromedp.EmulateViewport(phoneWidth, phoneHeight))
 	return b
 }
 
@@ -109,7 +109,8 @@ func (p *appPortal) newComputer(t *testing.T) appBrowser {
 	t.Helper()
 	b := appBrowser{p.lab.window(t), p}
 	b.watch()
-	b.do("going to Zürich", network.Enable(), network.SetExtraHTTPHeaders(network.Headers{"X-Forwarded-For": "203.0.113.7"}))
+	b.call("going to Zürich", network.SetExtraHTTPHeaders,
+		network.SetExtraHTTPHeadersParams{Headers: network.Headers{"X-Forwarded-For": "203.0.113.7"}})
 	return b
 }
 
@@ -139,16 +140,13 @@ func (b appBrowser) tap(selector string) {
 }
 
 // addScreenLock gives the phone passkeys with a PRF, which verify their user.
-func (b appBrowser) addScreenLock() (k key) {
+func (b appBrowser) addScreenLock() key {
 	b.t.Helper()
-	b.do("setting a screen lock", webauthn.Enable(), chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		k, err = webauthn.AddVirtualAuthenticator(&webauthn.VirtualAuthenticatorOptions{
-			Protocol: webauthn.AuthenticatorProtocolCtap2, Ctap2version: webauthn.Ctap2versionCtap21, Transport: webauthn.AuthenticatorTransportInternal,
-			HasResidentKey: true, HasUserVerification: true, HasPrf: true, IsUserVerified: true, AutomaticPresenceSimulation: true,
-		}).Do(ctx)
-		return err
-	}))
-	return k
+	return b.addAuthenticator(&webauthn.VirtualAuthenticatorOptions{
+		Protocol: webauthn.AuthenticatorProtocolCtap2, Ctap2version: webauthn.Ctap2versionCtap21,
+		Transport: webauthn.AuthenticatorTransportInternal, HasResidentKey: true, HasUserVerification: true,
+		HasPrf: true, IsUserVerified: true, AutomaticPresenceSimulation: true,
+	})
 }
 
 // enrolByInvitation sets the app up as an account's first factor, with the lock if the phone has a screen lock.
@@ -185,7 +183,7 @@ func (b appBrowser) beginSignIn(name string) {
 func (b appBrowser) enterCode(code string) {
 	b.t.Helper()
 	b.until("the field for the code", `document.querySelector("#code-hint")?.checkVisibility() ?? false`)
-	b.eval(`void(window.former = true)`, nil)
+	b.exec(`void(window.former = true)`)
 	b.fill("#code", code)
 	if len(code) != 6 { // the sixth digit sends the form
 		b.click("#enter")
@@ -212,10 +210,8 @@ const phoneWidth, phoneHeight = 375, 720
 func (b tab) forEachColourScheme(visit func(scheme string)) {
 	b.t.Helper()
 	for _, scheme := range []string{"dark", "light"} {
-		b.do("choosing colours", chromedp.EmulateViewport(phoneWidth, phoneHeight, chromedp.EmulateScale(2)),
-			emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{
-				{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
-			}))
+		b.do("sizing the window", chromedp.EmulateViewport(phoneWidth, phoneHeight, chromedp.EmulateScale(2)))
+		b.chooseColours(scheme, &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
 		visit(scheme)
 	}
 }
@@ -229,8 +225,7 @@ func shootApp(b tab, screen string) {
 	}
 	rig.Check(b.t, os.MkdirAll(dir, 0o755))
 	b.forEachColourScheme(func(scheme string) {
-		var png []byte
-		b.do("looking at the screen", chromedp.FullScreenshot(&png, 100))
+		png := b.run("looking at the screen", chromedp.FullScreenshot(100))
 		rig.Check(b.t, os.WriteFile(filepath.Join(dir, "app-"+screen+"-"+scheme+".png"), png, 0o644))
 	})
 }
@@ -238,17 +233,14 @@ func shootApp(b tab, screen string) {
 // storedDevice is a promise of what the app has stored.
 const storedDevice = `import("/key/storage.js").then((storage) => storage.readValue("device")).then((stored) => stored?.device)`
 
-func (b appBrowser) hasStoredKey() (has bool) {
+func (b appBrowser) hasStoredKey() bool {
 	b.t.Helper()
-	b.await(storedDevice+`.then((device) => device !== undefined)`, &has)
-	return has
+	return b.await[bool](storedDevice + `.then((device) => device !== undefined)`)
 }
 
 // runOnEachPage runs a script before those of each page that is loaded from now on.
 func (b appBrowser) runOnEachPage(script string) {
 	b.t.Helper()
-	b.do("adding a script", chromedp.ActionFunc(func(ctx context.Context) error {
-		_, err := page.AddScriptToEvaluateOnNewDocument(script).Do(ctx)
-		return err
-	}))
+	b.call("adding a script", page.AddScriptToEvaluateOnNewDocument,
+		page.AddScriptToEvaluateOnNewDocumentParams{Source: script})
 }

@@ -28,7 +28,8 @@ func walkApp(t *testing.T, p *appPortal) {
 	computer, phone := p.newComputer(t), p.newPhone(t, androidAgent)
 
 	hints := &emulation.UserAgentMetadata{Platform: "Android", Model: "Pixel 9", Mobile: true}
-	phone.do("becoming a Pixel", emulation.SetUserAgentOverride(androidAgent).WithUserAgentMetadata(hints))
+	phone.call("becoming a Pixel", emulation.SetUserAgentOverride,
+		emulation.SetUserAgentOverrideParams{UserAgent: androidAgent, UserAgentMetadata: hints})
 
 	computer.goTo(link)
 	computer.seeScreen("portal-invitation", "Set up two-factor sign-in")
@@ -131,7 +132,7 @@ func addIPhoneFromAccount(t *testing.T, computer appBrowser) appBrowser {
 // useOfflineCode starts the app while its portal can't be reached.
 func useOfflineCode(phone appBrowser, ann rig.Person) {
 	phone.t.Helper()
-	phone.await(`navigator.serviceWorker.ready.then(() => true)`, nil)
+	phone.await[chromedp.Void](`navigator.serviceWorker.ready.then(() => true)`)
 	reconnect := phone.portal.disconnect()
 	defer reconnect()
 	phone.openApp()
@@ -170,7 +171,9 @@ func renameAndSignOut(phone appBrowser, ann rig.Person) {
 func setUpAgainAfterErasure(phone appBrowser, ann rig.Person, backupCode string) {
 	erased := listDevices(ann)[0]
 	phone.do("closing the app", chromedp.Navigate("about:blank")) // an open one would react, and race with the next step
-	phone.do("erasing the storage", storage.ClearDataForOrigin(phone.portal.url, "indexeddb,cache_storage,service_workers"))
+	phone.call("erasing the storage", storage.ClearDataForOrigin, storage.ClearDataForOriginParams{
+		Origin: phone.portal.url, StorageTypes: "indexeddb,cache_storage,service_workers",
+	})
 	phone.openApp()
 	phone.seeScreen("storage-erased", "This app’s data was erased")
 	phone.send("#sign-in")
@@ -218,8 +221,7 @@ func TestAppOpensTheSeedOfATPM(t *testing.T) {
 	ann, link := p.invite("ann")
 	computer, phone := p.newComputer(t), p.newPhone(t, androidAgent)
 	phone.enrolByInvitation(link)
-	var format int
-	if phone.await(storedDevice+`.then((device) => device.binding.format)`, &format); format != 3 {
+	if format := phone.await[int](storedDevice + `.then((device) => device.binding.format)`); format != 3 {
 		t.Errorf("the seed has the format %d", format)
 	}
 	denySignIn(computer, phone, ann)

@@ -20,8 +20,7 @@ func TestAppPassesTheDeviceVectors(t *testing.T) {
 	b := appBrowser{tab: r.window(t)}
 	b.watch()
 	b.goTo(r.Tenant(t).Portal("").URL + "/key/")
-	var results []struct{ Name, Got, Want string }
-	b.await(fmt.Sprintf("{\n%s\ncheckVectors(%s)}", script, vectors), &results)
+	results := b.await[[]struct{ Name, Got, Want string }](fmt.Sprintf("{\n%s\ncheckVectors(%s)}", script, vectors))
 	for _, result := range results {
 		if result.Got != result.Want || result.Want == "" {
 			t.Errorf("%s: the app gives %q, want %q", result.Name, result.Got, result.Want)

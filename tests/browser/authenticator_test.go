@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -19,62 +18,85 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/devtools"
 	"strongroom.internal/tests/rig"
 )
 
 // key is one of Chromium's virtual authenticators.
 type key = webauthn.AuthenticatorID
 
-// plugIn gives the window a security key with a PIN that is touched whenever it asks.
-func (b tab) plugIn(synced bool) (k key) {
+func (b tab) addAuthenticator(options *webauthn.VirtualAuthenticatorOptions) key {
 	b.t.Helper()
-	b.do("plugging a key in", webauthn.Enable(), chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		k, err = webauthn.AddVirtualAuthenticator(&webauthn.VirtualAuthenticatorOptions{
-			Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportUsb, HasResidentKey: true,
-			HasUserVerification: true, IsUserVerified: true, AutomaticPresenceSimulation: true,
-			DefaultBackupEligibility: synced, DefaultBackupState: synced,
-		}).Do(ctx)
-		return err
-	}))
-	return k
+	b.call("allowing virtual authenticators", webauthn.Enable, webauthn.EnableParams{})
+	added := b.call("adding an authenticator", webauthn.AddVirtualAuthenticator,
+		webauthn.AddVirtualAuthenticatorParams{Options: options})
+	return added.AuthenticatorID
+}
+
+// plugIn gives the window a security key with a PIN that is touched whenever it asks.
+func (b tab) plugIn(synced bool) key {
+	b.t.Helper()
+	return b.addAuthenticator(&webauthn.VirtualAuthenticatorOptions{
+		Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportUsb, HasResidentKey: true,
+		HasUserVerification: true, IsUserVerified: true, AutomaticPresenceSimulation: true,
+		DefaultBackupEligibility: synced, DefaultBackupState: synced,
+	})
 }
 
 // touch says whether the person touches a key that asks.
 func (b tab) touch(k key, touches bool) {
 	b.t.Helper()
-	b.do("touching the key or not", webauthn.SetAutomaticPresenceSimulation(k, touches))
+	b.call("touching the key or not", webauthn.SetAutomaticPresenceSimulation,
+		webauthn.SetAutomaticPresenceSimulationParams{AuthenticatorID: k, Enabled: touches})
+}
+
+// setUserVerified says whether a key accepts the person's PIN or face.
+func (b tab) setUserVerified(k key, isVerified bool) {
+	b.t.Helper()
+	b.call("passing or failing verification", webauthn.SetUserVerified,
+		webauthn.SetUserVerifiedParams{AuthenticatorID: k, IsUserVerified: isVerified})
+}
+
+func (b tab) listPasskeys(k key) []*webauthn.Credential {
+	b.t.Helper()
+	return b.call("reading the key", webauthn.GetCredentials, webauthn.GetCredentialsParams{AuthenticatorID: k}).Credentials
+}
+
+func (b tab) addPasskey(k key, passkey *webauthn.Credential) {
+	b.t.Helper()
+	b.call("adding a passkey", devtools.AddPasskey,
+		devtools.AddPasskeyParams{AuthenticatorID: k, Passkey: devtools.Passkey{Credential: passkey}})
 }
 
 // swap takes a key's only passkey out, and puts another in, if there is one. It stands for changing keys: with two plugged in,
 // Chromium can take the refusal of one before the other has answered.
 func (b tab) swap(k key, in *webauthn.Credential) (out *webauthn.Credential) {
 	b.t.Helper()
-	b.do("changing keys", chromedp.ActionFunc(func(ctx context.Context) error {
-		all, err := webauthn.GetCredentials(k).Do(ctx)
-		if err != nil || len(all) != 1 {
-			return fmt.Errorf("%d passkeys, %v", len(all), err)
-		}
-		out = all[0]
-		return webauthn.ClearCredentials(k).Do(ctx)
-	}))
-	if in != nil {
-		b.do("changing keys", webauthn.AddCredential(k, in))
+	all := b.listPasskeys(k)
+	if len(all) != 1 {
+		b.t.Fatalf("the key has %d passkeys, want 1", len(all))
 	}
-	return out
+
+	b.call("changing keys", webauthn.ClearCredentials, webauthn.ClearCredentialsParams{AuthenticatorID: k})
+	if in != nil {
+		b.addPasskey(k, in)
+	}
+	return all[0]
 }
 
 // setCounter gives a key's only passkey another counter, as on a clone. With -1 it counts nothing.
 func (b tab) setCounter(k key, counter int64) {
 	b.t.Helper()
 	passkey := b.swap(k, nil)
-	passkey.SignCount = counter
-	b.do("setting the counter", webauthn.AddCredential(k, passkey))
+	passkey.SignCount = float64(counter)
+	b.addPasskey(k, passkey)
 }
 
 // options changes WebAuthn's options on the page, with a statement about o.
 func (b tab) options(statement string) {
 	b.t.Helper()
-	b.eval(`{ const data = document.querySelector("[data-passkey]").dataset, o = JSON.parse(data.passkey); `+statement+`; data.passkey = JSON.stringify(o) }`, nil)
+	b.exec(`{ const data = document.querySelector("[data-passkey]").dataset, o = JSON.parse(data.passkey);
+		` + statement + `; data.passkey = JSON.stringify(o) }`)
 }
 
 // keyHolder is an employee with passkeys.
@@ -104,17 +126,16 @@ func (h keyHolder) again() {
 func (h keyHolder) create(name string) {
 	h.tab.t.Helper()
 	h.options(fmt.Sprintf(`o.pubKeyCredParams = o.pubKeyCredParams.filter((p) => p.alg === %d)`, h.algorithm))
-	h.eval(`document.querySelector("#name").value = ""`, nil)
+	h.exec(`document.querySelector("#name").value = ""`)
 	h.answer("#name", name)
 }
 
 // sign uses the passkey, and returns what the page has sent.
 func (h keyHolder) sign() (assertion string) {
 	h.tab.t.Helper()
-	h.eval(`addEventListener("formdata", (e) => sessionStorage.sent = e.formData.get("passkey"))`, nil)
+	h.exec(`addEventListener("formdata", (e) => sessionStorage.sent = e.formData.get("passkey"))`)
 	h.submit("#use-passkey")
-	h.eval(`sessionStorage.sent`, &assertion)
-	return assertion
+	return h.eval[string](`sessionStorage.sent`)
 }
 
 // signIn ends on "My account".

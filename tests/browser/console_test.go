@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/browser"
-	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"golang.org/x/mod/sumdb/tlog"
@@ -50,14 +49,6 @@ func (b tab) enter(selector string) {
 	b.key(kb.Enter)
 }
 
-// await is eval for a script that gives a promise.
-func (b tab) await(script string, into any) {
-	b.t.Helper()
-	b.do("running a script", chromedp.Evaluate(script, into, func(p *runtime.EvaluateParams) *runtime.EvaluateParams {
-		return p.WithAwaitPromise(true)
-	}))
-}
-
 func TestTheConsoleByKeyboard(t *testing.T) {
 	walkConsole(t, func(b tab, page string) { b.shoot(page, light, dark) })
 }
@@ -69,7 +60,7 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 	alice := x.Person()
 	b, dir := r.console(t)
 	turn := func(page string) {
-		b.eval(`document.querySelector("nav a").focus({focusVisible: true})`, nil) // as Shift-Tab would
+		b.exec(`document.querySelector("nav a").focus({focusVisible: true})`) // as Shift-Tab would
 		b.enter(`nav a[href="#` + page + `"]`)
 	}
 	b.see("#verdict", "3 of 3 nodes are ready")
@@ -108,19 +99,22 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 	b.focus("[name=tenant]")
 	b.key(x.Name + kb.Tab + alice.Account + kb.Tab + "verify" + kb.Enter)
 	b.until("one entry", `document.querySelectorAll("tbody tr").length === 1`)
-	rig.Check(t, browser.SetDownloadBehavior(browser.SetDownloadBehaviorBehaviorAllow).WithBrowserContextID(b.jar).WithDownloadPath(dir).
-		Do(browserOf(b.ctx)))
+	_, err = chromedp.CallBrowser(b.ctx, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{
+		Behavior:         browser.SetDownloadBehaviorBehaviorAllow,
+		BrowserContextID: chromedp.FromContext(b.ctx).BrowserContextID,
+		DownloadPath:     dir,
+	})
+	rig.Check(t, err)
 	b.enter("#export button")
 	rig.Eventually(t, func(context.Context) error { _, err := os.Stat(dir + "/strongroom-log.tar"); return err })
 	rig.Shell(t, dir, rig.Binary(t)+" audit verify strongroom-log.tar --policy policy")
 
-	b.eval(`document.querySelector("h1").focus()`, nil)
+	b.exec(`document.querySelector("h1").focus()`)
 	b.enter(fmt.Sprintf(`a[href="#entry?index=%d"]`, entry))
 	b.see("#verdict .good", "Verified in this browser")
 	b.see("#verdict", "outcome accepted")
 	visit(b, "entry")
-	var proof string
-	b.eval(`document.querySelector("#proof").value`, &proof)
+	proof := b.eval[string](`document.querySelector("#proof").value`)
 	extra := strings.Fields(proof)[2]
 	raw, err := base64.StdEncoding.DecodeString(extra)
 	rig.Check(t, err)
@@ -206,9 +200,9 @@ func TestTheBrowserJudgesProofsAsTheVerifierDoes(t *testing.T) {
 		}
 	}
 	b, _ := power(t).console(t)
-	var verdicts []string
-	b.await(fmt.Sprintf(`import("./proof.js").then(({verify}) => Promise.all(%s.map((p) => verify(p, %q).then(() => "", String))))`,
-		must(wire.Marshal(proofs)), policy), &verdicts)
+	verdicts := b.await[[]string](fmt.Sprintf(
+		`import("./proof.js").then(({verify}) => Promise.all(%s.map((p) => verify(p, %q).then(() => "", String))))`,
+		must(wire.Marshal(proofs)), policy))
 	for i, proof := range proofs {
 		if _, err := audit.VerifyReceipt(must(audit.ParsePolicy(policy)), []byte(proof)); (err == nil) != (verdicts[i] == "") || i == 0 && err != nil {
 			t.Errorf("the verifier says %v, and the browser %q, of\n%s", err, verdicts[i], proof)

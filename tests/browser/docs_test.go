@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -27,8 +26,8 @@ func TestDocsAreSearchedByKeyboard(t *testing.T) {
 	defer node.Close()
 	b := r.window(t)
 	b.watch()
-	search := func(words string) { // b.key would type the slash even if the page prevents that
-		b.do("pressing /", input.DispatchKeyEvent(input.KeyDown).WithKey("/").WithText("/"))
+	search := func(words string) {
+		b.pressSlash()
 		b.key(words)
 	}
 	b.do("opening /docs", chromedp.EmulateViewport(1280, 800), chromedp.Navigate(node.URL+"/docs"))

@@ -9,13 +9,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
+
+// axeResult is the value of rig.RunAxe.
+type axeResult struct {
+	Passes     []struct{}
+	Violations []struct {
+		ID    string
+		Nodes []struct{ HTML string }
+	}
+}
 
 // installAxe returns a function that has axe judge a page in each look. Default: narrow, dark and light.
 func installAxe(t *testing.T, looks ...look) func(b tab, page string) {
@@ -25,19 +33,11 @@ func installAxe(t *testing.T, looks ...look) func(b tab, page string) {
 
 	axe := rig.Shell(t, t.TempDir(), "npm install --silent --prefix . axe-core@4 && cat node_modules/axe-core/axe.min.js")
 	return func(b tab, page string) {
-		b.eval(axe, nil)
+		b.exec(axe)
 		b.shoot(page, light, dark, narrow)
 		for _, l := range looks {
-			scheme := &emulation.MediaFeature{Name: "prefers-color-scheme", Value: map[bool]string{true: "dark", false: "light"}[l.dark]}
-			b.do("changing the look", chromedp.EmulateViewport(l.width, l.height), emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{scheme}))
-			var result struct {
-				Passes     []struct{}
-				Violations []struct {
-					ID    string
-					Nodes []struct{ HTML string }
-				}
-			}
-			b.await(rig.RunAxe, &result)
+			b.setLook(l)
+			result := b.await[axeResult](rig.RunAxe)
 			if t.Logf("%s, %s: %d rules pass, %d violations", page, l.name, len(result.Passes), len(result.Violations)); len(result.Violations) > 0 {
 				t.Errorf("%+v", result.Violations)
 			}
@@ -75,12 +75,12 @@ func TestInteropAxe(t *testing.T) {
 	axe := installAxe(t)
 	walkConsole(t, func(b tab, page string) {
 		axe(b, page)
-		var left int
-		b.eval(`window.left = new Set(document.querySelectorAll("a, button, input, textarea, .scroll"));
+		left := b.eval[int](`window.left = new Set(document.querySelectorAll("a, button, input, textarea, .scroll"));
 			document.addEventListener("focusin", (e) => left.delete(e.target));
-			document.querySelector("nav a").focus(); left.size`, &left)
+			document.querySelector("nav a").focus(); left.size`)
 		b.key(strings.Repeat(kb.Tab, left))
-		if b.eval(`document.querySelector("h1").focus(); left.size`, &left); left > 0 {
+		left = b.eval[int](`document.querySelector("h1").focus(); left.size`)
+		if left > 0 {
 			t.Errorf("%s: Tab doesn't reach %d elements", page, left)
 		}
 	})

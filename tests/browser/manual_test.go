@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -82,7 +80,7 @@ func TestHTMLManual(t *testing.T) {
 	})
 	t.Run("is searched by keyboard", func(t *testing.T) {
 		b := open(t, "index.html")
-		b.do("pressing /", input.DispatchKeyEvent(input.KeyDown).WithKey("/").WithText("/"))
+		b.pressSlash()
 		b.key("backup" + kb.ArrowDown + kb.ArrowDown + kb.ArrowUp)
 		b.until("the focus on the first result", `document.activeElement.matches("`+firstResult+`")`)
 		b.key(kb.Escape)
@@ -100,13 +98,15 @@ func TestHTMLManual(t *testing.T) {
 	})
 	t.Run("shows markup in a result as text", func(t *testing.T) {
 		b := open(t, "index.html")
-		b.eval(`void manualEntries.push({url: "index.html", page: "<i>page", heading: "<i>qqq", text: "<i>qqq <i>text", isGuide: true})`, nil)
+		b.exec(`void manualEntries.push({url: "index.html", page: "<i>page",
+			heading: "<i>qqq", text: "<i>qqq <i>text", isGuide: true})`)
 		b.fill(field, "qqq")
 		b.see(firstResult, "<i>qqq <i>page <i>qqq <i>text")
 	})
 	t.Run("is read without JavaScript", func(t *testing.T) {
 		b := open(t, "index.html")
-		b.do("turning scripts off", emulation.SetScriptExecutionDisabled(true), chromedp.Reload())
+		b.allowScripts(false)
+		b.do("reloading", chromedp.Reload())
 		b.until("no search field", `document.getElementById("_search").hidden`)
 		b.click("nav details:first-child summary")
 		b.send("nav details:first-child li:first-child a")
@@ -116,8 +116,9 @@ func TestHTMLManual(t *testing.T) {
 
 // allowOnlyFiles fails the test if the window requests anything but files, or a file is missing.
 func (b tab) allowOnlyFiles() {
+	b.t.Helper()
 	var requests atomic.Int64
-	chromedp.ListenTarget(b.ctx, func(event any) {
+	err := chromedp.Listen(b.ctx, func(event any) {
 		switch e := event.(type) {
 		case *network.EventRequestWillBeSent:
 			requests.Add(1)
@@ -130,6 +131,8 @@ func (b tab) allowOnlyFiles() {
 			}
 		}
 	})
+	rig.Check(b.t, err)
+
 	b.t.Cleanup(func() {
 		if requests.Load() == 0 {
 			b.t.Error("the browser reported no request, not even the page's")

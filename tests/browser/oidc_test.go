@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
@@ -62,7 +62,8 @@ func TestInteropApacheSignsInByOpenIDConnect(t *testing.T) {
 	rig.AwaitPort(t, p.address)
 	password := func(name string) {
 		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+name+"-password"))
-		p.do("typing the password", network.SetExtraHTTPHeaders(network.Headers{"Authorization": basic}))
+		p.call("typing the password", network.SetExtraHTTPHeaders,
+			network.SetExtraHTTPHeadersParams{Headers: network.Headers{"Authorization": basic}})
 	}
 
 	password("ann")
@@ -76,8 +77,7 @@ func TestInteropApacheSignsInByOpenIDConnect(t *testing.T) {
 	p.see("h1", "Enter your code")
 	p.answer("#code", rig.Oathtool(t, p.seed, "--totp"))
 	p.see("body", "The menu of the week")
-	var claims string
-	p.await(`fetch("/menu", {cache: "no-store"}).then((answer) => answer.headers.get("X-Claims"))`, &claims)
+	claims := p.await[string](`fetch("/menu", {cache: "no-store"}).then((answer) => answer.headers.get("X-Claims"))`)
 	if t.Log("Apache has", claims); claims != "sub=ann acr=possession amr=otp" {
 		t.Error("these are not Ann's claims")
 	}
@@ -85,11 +85,11 @@ func TestInteropApacheSignsInByOpenIDConnect(t *testing.T) {
 	bob := p.Named("bob+it@acme.example")
 	bob.Import()
 	password(bob.Account) // with Ann's second factor
-	var status int
-	if p.await(`fetch("/menu", {cache: "no-store"}).then((answer) => answer.status)`, &status); status != 401 && status != 403 {
+	status := p.await[int](`fetch("/menu", {cache: "no-store"}).then((answer) => answer.status)`)
+	if status != 401 && status != 403 {
 		t.Errorf("Bob's password and Ann's code get status %d", status)
 	}
-	p.do("forgetting Ann", network.ClearBrowserCookies())
+	p.call("forgetting Ann", network.ClearBrowserCookies, cdp.Empty{})
 	p.goTo(p.site + "/menu")
 	p.see("main", "For "+bob.Account)
 }
@@ -120,10 +120,10 @@ func TestInteropOpenIDClientAndAxeOnThePrompt(t *testing.T) {
 	p.answer("#code", "000000")
 	p.on("prompt-wrong", "Enter your code")
 	p.press("#trust", " ")
-	p.do("stopping scripts", emulation.SetScriptExecutionDisabled(true))
+	p.allowScripts(false)
 	p.paste("#code", rig.TOTP(t, p.seed, time.Now()))
 	p.submit("#code")
-	p.do("allowing scripts", emulation.SetScriptExecutionDisabled(false))
+	p.allowScripts(true)
 	p.on("back", "Taking you back")
 	p.submit("button")
 	p.see("body", "Signed in: sub=ann acr=possession amr=otp")

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/webauthn"
 	"github.com/chromedp/chromedp/kb"
 	"golang.org/x/mod/sumdb/note"
@@ -206,14 +205,17 @@ func passkeysOf(all []wire.Credential) (keys []wire.Passkey) {
 func (p *keyPortal) refusals(h keyHolder, k key, recorded string) {
 	h.again()
 	h.on("sign-in", "Use your passkey")
-	h.eval(fmt.Sprintf(`{ const form = document.querySelector("[data-passkey]"); form.passkey.value = %q; form.submit() }`, recorded), nil)
+	h.exec(fmt.Sprintf(`{ const form = document.querySelector("[data-passkey]");
+		form.passkey.value = %q; form.submit() }`, recorded))
 	h.refused("a replayed assertion")
 	h.on("refused", "Use your passkey")
 
-	h.do("leaving presence out", webauthn.SetResponseOverrideBits(k).WithIsBadUP(true))
+	h.call("leaving presence out", webauthn.SetResponseOverrideBits,
+		webauthn.SetResponseOverrideBitsParams{AuthenticatorID: k, IsBadUP: new(true)})
 	h.sign()
 	h.refused("no presence")
-	h.do("mending the key", webauthn.SetResponseOverrideBits(k))
+	h.call("mending the key", webauthn.SetResponseOverrideBits,
+		webauthn.SetResponseOverrideBitsParams{AuthenticatorID: k})
 
 	// A site that relays everything has the same relying party, so the browser signs.
 	lured := *h.employee
@@ -302,29 +304,29 @@ func (p *keyPortal) advice(h keyHolder) {
 	h.visit = p.visit
 
 	h.again()
-	h.eval(`void(window.PublicKeyCredential = undefined)`, nil)
+	h.exec(`void(window.PublicKeyCredential = undefined)`)
 	h.advised("#use-passkey", "This browser can’t use passkeys")
 	h.again()
-	h.do("failing the PIN", webauthn.SetUserVerified(k, false))
+	h.setUserVerified(k, false)
 	h.options(`o.userVerification = "required"`) // Chromium has no dialog to cancel here, and gives the same error for this
 	h.advised("#use-passkey", "it was cancelled")
-	h.do("mending the key", webauthn.SetUserVerified(k, true))
+	h.setUserVerified(k, true)
 	h.touch(k, false)
 	h.options(`o.timeout = 100`)
 	h.advised("#use-passkey", "stopped waiting")
-	h.eval(`void(AbortSignal.timeout = () => undefined)`, nil) // as if the page's timer were late
+	h.exec(`void(AbortSignal.timeout = () => undefined)`) // as if the page's timer were late
 	h.advised("#use-passkey", "stopped waiting")
 	h.on("timeout", "Use your passkey")
 	h.touch(k, true)
 
-	h.do("turning scripts off", emulation.SetScriptExecutionDisabled(true))
+	h.allowScripts(false)
 	h.again()
 	h.see("form", "A passkey needs JavaScript")
 	h.submit("#use-passkey")
 	h.see("#said", "Turn on JavaScript")
 	h.press("#choose-backup", kb.Enter)
 	h.answer("#backup", codes[0])
-	h.do("turning scripts on", emulation.SetScriptExecutionDisabled(false))
+	h.allowScripts(true)
 	h.see("h1", "My account")
 	t.Log("without JavaScript, the page says so, and a code signs in")
 

@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -41,8 +40,7 @@ type employee struct {
 func (e *employee) press(selector, key string) {
 	e.tab.t.Helper()
 	for range 80 {
-		var there bool
-		if e.eval(fmt.Sprintf(`document.activeElement.matches(%q)`, selector), &there); there {
+		if e.eval[bool](fmt.Sprintf(`document.activeElement.matches(%q)`, selector)) {
 			e.key(key)
 			return
 		}
@@ -54,7 +52,7 @@ func (e *employee) press(selector, key string) {
 // submit presses Enter on an element, and waits for the next page.
 func (e *employee) submit(selector string) {
 	e.tab.t.Helper()
-	e.eval(`void(window.former = true)`, nil)
+	e.exec(`void(window.former = true)`)
 	e.press(selector, kb.Enter)
 	e.until("the page after "+selector, `document.readyState === "complete" && !window.former`)
 }
@@ -63,14 +61,15 @@ func (e *employee) submit(selector string) {
 func (e *employee) paste(selector, text string) {
 	e.tab.t.Helper()
 	e.press(selector, kb.End)
-	e.do("pasting", input.InsertText(text))
+	e.call("pasting", input.InsertText, input.InsertTextParams{Text: text})
 }
 
 func (e *employee) answer(selector, text string) {
 	e.tab.t.Helper()
-	var sendsItself bool
-	e.eval(fmt.Sprintf(`window.former = true; %q === "#code" && !!document.querySelector("#code-hint")?.checkVisibility()`, selector), &sendsItself)
-	if e.paste(selector, text); sendsItself && len(strings.ReplaceAll(text, " ", "")) == 6 {
+	sendsItself := e.eval[bool](fmt.Sprintf(
+		`window.former = true; %q === "#code" && !!document.querySelector("#code-hint")?.checkVisibility()`, selector))
+	e.paste(selector, text)
+	if sendsItself && len(strings.ReplaceAll(text, " ", "")) == 6 {
 		e.until("the page after the sixth digit", `document.readyState === "complete" && !window.former`)
 		return
 	}
@@ -216,14 +215,14 @@ func (e *employee) enrol() (seed string, codes []string) {
 	closed := e.seed()
 
 	// The window was closed, and the next browser runs no scripts.
-	e.do("turning scripts off", emulation.SetScriptExecutionDisabled(true))
+	e.allowScripts(false)
 	e.goTo(link)
 	e.paste("#link", link)
 	e.submit("#begin")
 	seed = e.seed()
 	e.answer("#code", rig.TOTP(t, closed, time.Now()))
 	e.see("#said", "That code is not right")
-	e.do("turning scripts on", emulation.SetScriptExecutionDisabled(false))
+	e.allowScripts(true)
 	e.on("wrong-first-code", "Type your first code")
 	code := rig.TOTP(t, seed, time.Now())
 	e.answer("#code", code[:3]+" "+code[3:])

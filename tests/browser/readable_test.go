@@ -31,17 +31,14 @@ const wide = `document.documentElement.scrollWidth > innerWidth ? [...document.q
 func (b tab) readable(page string) {
 	b.t.Helper()
 	for _, scheme := range []string{"light", "dark"} {
-		var faults []string
-		b.do("choosing colours", emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}))
-		b.eval(contrasts, &faults)
-		for _, f := range faults {
+		b.chooseColours(scheme)
+		for _, f := range b.eval[[]string](contrasts) {
 			b.t.Errorf("%s, %s: contrast of %s", page, scheme, f)
 		}
 	}
-	var out []string
-	b.do("narrowing the window", emulation.SetDeviceMetricsOverride(360, 740, 1, true))
-	b.eval(wide, &out)
-	for _, f := range out {
+	b.call("narrowing the window", emulation.SetDeviceMetricsOverride,
+		emulation.SetDeviceMetricsOverrideParams{Width: 360, Height: 740, DeviceScaleFactor: 1, Mobile: true})
+	for _, f := range b.eval[[]string](wide) {
 		b.t.Errorf("%s is too wide for a phone: %s", page, f)
 	}
 }
@@ -62,9 +59,7 @@ const labelFaults = `(() => {
 // checkLabels judges the page that is shown as a screen reader meets it.
 func (b tab) checkLabels(page string) {
 	b.t.Helper()
-	var faults []string
-	b.eval(labelFaults, &faults)
-	for _, fault := range faults {
+	for _, fault := range b.eval[[]string](labelFaults) {
 		b.t.Errorf("%s has %s", page, fault)
 	}
 }

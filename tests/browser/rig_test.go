@@ -9,11 +9,8 @@ package browser
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 
@@ -74,7 +71,7 @@ func (r *lab) startBrowser(program string) error {
 		options = append(options, chromedp.NoSandbox)
 	}
 	allocator, cancel := chromedp.NewExecAllocator(context.Background(), options...)
-	browser, closeBrowser := chromedp.NewContext(allocator, chromedp.WithErrorf(logUnlessAboutDialogs))
+	browser, closeBrowser := chromedp.NewContext(allocator)
 	r.end = append(r.end, func() error {
 		err := chromedp.Cancel(browser) // ends Chromium in order and waits for it
 		closeBrowser()
@@ -82,14 +79,7 @@ func (r *lab) startBrowser(program string) error {
 		return err
 	})
 	r.browser = browser
-	return chromedp.Run(browser)
-}
-
-// logUnlessAboutDialogs leaves out chromedp's complaint about the event that each modal dialog causes.
-func logUnlessAboutDialogs(format string, values ...any) {
-	if line := fmt.Sprintf(format, values...); !strings.Contains(line, "EventTopLayerElementsUpdated") {
-		log.Print(line)
-	}
+	return chromedp.Do(browser)
 }
 
 func (r *lab) close() (err error) {

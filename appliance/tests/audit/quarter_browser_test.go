@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"strongroom.internal/appliance/tests/internal/chromium"
+	"strongroom.internal/tests/rig"
 )
 
 func TestAuditReportFiltersInABrowserAndSendsNothing(t *testing.T) {
@@ -18,12 +19,14 @@ func TestAuditReportFiltersInABrowserAndSendsNothing(t *testing.T) {
 	q := liveThroughQuarter(t)
 	address := "file://" + q.path("q.html")
 	w := chromium.Start(t, "en").NewWindow()
-	chromedp.ListenTarget(w.Tab, func(event any) {
+	err := chromedp.Listen(w.Tab, func(event any) {
 		// The icon of Chromium's own date field is a data URL.
 		if e, is := event.(*network.EventRequestWillBeSent); is && e.Request.URL != address && !strings.HasPrefix(e.Request.URL, "data:") {
 			t.Errorf("the page asks for %s", e.Request.URL)
 		}
 	})
+	rig.Check(t, err)
+
 	w.Open(address)
 	filter := func(list, name, value string) {
 		w.UseElement(fmt.Sprintf("#%s [name=%s]", list, name),

@@ -141,7 +141,7 @@ func (w *accountWalk) unfoldRows() {
 	w.Click("#instructions summary")
 	w.seeScreen("unfolded", "Sign out everywhere")
 	for _, width := range []int64{1100, 320} {
-		w.Run(chromedp.EmulateViewport(width, 667))
+		w.Do(chromedp.EmulateViewport(width, 667))
 		w.seeScreen("unfolded-"+strconv.FormatInt(width, 10), "Report lost")
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/network"
 
 	"strongroom.internal/appliance/tests/internal/chromium"
 	"strongroom.internal/appliance/tests/internal/site"
@@ -39,14 +38,14 @@ func TestAppWorksOnAnAwkwardPhone(t *testing.T) {
 	phone.Click("#saved")
 	phone.AwaitScript(`(navigator.serviceWorker.controller && window.askedToPersist) ?? ""`)
 
-	phone.Run(network.Enable(), network.EmulateNetworkConditions(true, 0, -1, -1))
+	phone.SetOffline(true)
 	phone.Open(s.PortalURL + "/key/")
 	phone.See("awkward-offline", "No connection")
 	phone.Click("#get-code")
 	s.SignInWithCode("ann", strings.Join(strings.Fields(phone.Read("#digits")), ""))
-	phone.Run(network.EmulateNetworkConditions(false, 0, -1, -1))
+	phone.SetOffline(false)
 
-	safari.Run(emulation.SetUserAgentOverride(chromium.IPhoneAgent))
+	safari.Call(emulation.SetUserAgentOverride, emulation.SetUserAgentOverrideParams{UserAgent: chromium.IPhoneAgent})
 	safari.Open(s.PortalURL)
 	safari.Leave(`location.assign("/key/#password")`)
 	safari.See("open-installed", "Open the app from your Home Screen")

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/network"
-	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
 	"strongroom.internal/appliance/tests/internal/chromium"
@@ -32,7 +31,7 @@ func TestInteropAxeOnSingleSignOn(t *testing.T) {
 	w.Open(s.PortalURL + "/oidc/authorize?" + site.NewAuthorisation(site.TicketsClient).Encode())
 	w.See("sso-password", "You are signing in to")
 	for name, value := range signedIn.Cookies {
-		w.Run(network.SetCookie(name, value).WithURL(s.PortalURL))
+		w.Call(network.SetCookie, network.SetCookieParams{Name: name, Value: value, URL: s.PortalURL})
 	}
 	w.Open(s.PortalURL + "/oidc/logout")
 	w.See("logout", "Sign out?")
@@ -47,15 +46,24 @@ func TestInteropAxeOnReport(t *testing.T) {
 	s.Node.FillAccounts(t, site.Tenant, 40)
 	w := startChromiumWithAxe(t).NewWindow()
 	for name, value := range staff.Cookies {
-		w.Run(network.SetCookie(name, value).WithURL(staff.Server))
+		w.Call(network.SetCookie, network.SetCookieParams{Name: name, Value: value, URL: staff.Server})
 	}
 	w.Open(staff.Server + "/report")
 	w.See("report-phone", "The last seven days")
-	w.Run(chromedp.EmulateViewport(1100, 800))
+	w.Do(chromedp.EmulateViewport(1100, 800))
 	w.See("report", "The last seven days")
 }
 
 func startChromiumWithAxe(t *testing.T) *chromium.Browser { return addAxe(chromium.Start(t, "en")) }
+
+// axeResult is the value of rig.RunAxe.
+type axeResult struct {
+	Passes     []struct{}
+	Violations []struct {
+		ID    string
+		Nodes []struct{ HTML string }
+	}
+}
 
 // addAxe has a browser check the accessibility of each screen that a test sees.
 func addAxe(c *chromium.Browser) *chromium.Browser {
@@ -63,15 +71,8 @@ func addAxe(c *chromium.Browser) *chromium.Browser {
 	t.Helper()
 	axe := rig.Shell(t, t.TempDir(), "npm install --silent --prefix . axe-core@4 && cat node_modules/axe-core/axe.min.js")
 	c.Inspect = func(w chromium.Window, screen string) {
-		var result struct {
-			Passes     []struct{}
-			Violations []struct {
-				ID    string
-				Nodes []struct{ HTML string }
-			}
-		}
-		awaitPromise := func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }
-		w.Run(chromedp.Evaluate(axe, nil), chromedp.Evaluate(rig.RunAxe, &result, awaitPromise))
+		w.Do(chromedp.Evaluate[chromedp.Void](axe))
+		result := w.Run(chromedp.Evaluate[axeResult](rig.RunAxe, chromedp.EvalAwaitPromise))
 		t.Logf("%s: %d rules pass, %d violations", screen, len(result.Passes), len(result.Violations))
 		if len(result.Violations) > 0 {
 			t.Errorf("%s: %+v", screen, result.Violations)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
 	"strongroom.internal/appliance/tests/internal/chromium"
@@ -36,12 +35,10 @@ func TestInteropOIDCClientTSSignsInAndOut(t *testing.T) {
 	browser := chromium.Start(t, "en")
 	browser.ExpectedError = "blocked by CORS policy"
 	w := browser.NewWindow()
-	evaluate := func(promise string) (result string) {
+	evaluate := func(promise string) string {
 		t.Helper()
 		w.Read("#board")
-		await := func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }
-		w.Run(chromedp.Evaluate(promise+".then(String, String)", &result, await))
-		return result
+		return w.Run(chromedp.Evaluate[string](promise+".then(String, String)", chromedp.EvalAwaitPromise))
 	}
 	expect := func(what, promise, want string) {
 		t.Helper()

@@ -88,9 +88,9 @@ func (on staffWindow) click(selector string) {
 // see looks at a page on a phone's screen, and then on a desktop's.
 func (on staffWindow) see(screen, text string) {
 	on.T.Helper()
-	on.Run(chromedp.EmulateViewport(375, 667))
+	on.Do(chromedp.EmulateViewport(375, 667))
 	on.Window.See("desk-"+screen+"-narrow", text)
-	on.Run(chromedp.EmulateViewport(1100, 700))
+	on.Do(chromedp.EmulateViewport(1100, 700))
 	on.Window.See("desk-"+screen, text)
 }
 
@@ -128,7 +128,7 @@ func (w *deskWalk) giveBobAPass() (codes []string) {
 	w.hal.click(`#results a[href$="bob"]`)
 	w.hal.click("#pass")
 	w.hal.Fill("#ticket-number", "INC0012345")
-	w.hal.Run(chromedp.SetValue("#caller-verified-by", "call-back"))
+	w.hal.Do(chromedp.SetValue("#caller-verified-by", "call-back"))
 	w.hal.see("pass", "left at home")
 	w.hal.click("#confirm")
 	w.hal.see("request-waiting", "Waiting for officers")
@@ -142,7 +142,7 @@ func (w *deskWalk) giveBobAPass() (codes []string) {
 	w.hal.click("#show")
 	w.hal.see("pass-shown", "only once")
 	codes = strings.Fields(w.hal.Read("#codes"))
-	w.hal.Run(chromedp.Reload())
+	w.hal.Do(chromedp.Reload())
 	w.hal.see("error", "nothing to show")
 	w.hal.click("#home")
 	return codes

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/network"
-
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/chromium"
 	"strongroom.internal/appliance/tests/internal/site"
@@ -59,12 +57,12 @@ func (w *walk) setUpApp(on chromium.Window) {
 func (w *walk) useAppOffline() {
 	w.phone.See("app-home", "No requests")
 	w.phone.AwaitScript(`navigator.serviceWorker.controller ? "kept" : ""`)
-	w.phone.Run(network.Enable(), network.EmulateNetworkConditions(true, 0, -1, -1))
+	w.phone.SetOffline(true)
 	w.phone.Open(w.site.PortalURL + "/key/")
 	w.phone.See("app-offline", "Requests can’t reach you now")
 	w.phone.Click("#this-device")
 	w.phone.See("app-this-device", "Sign Out Completely")
-	w.phone.Run(network.EmulateNetworkConditions(false, 0, -1, -1))
+	w.phone.SetOffline(false)
 	w.phone.Open(w.site.PortalURL + "/key/")
 }
 

@@ -3,8 +3,6 @@
 package browser
 
 import (
-	"context"
-	"encoding/base64"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,15 +12,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/webauthn"
-	"github.com/chromedp/chromedp"
 
 	"strongroom.internal/appliance/tests/internal/chromium"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/cluster/clustertest/passkeytest"
 	"strongroom.internal/tests/codeblock"
+	"strongroom.internal/tests/devtools"
 	"strongroom.internal/tests/rig"
 )
 
@@ -116,9 +113,7 @@ func TestInteropRecipesSignInToRealApplications(t *testing.T) {
 // goTo doesn't wait for the page to load, because it may lead on by itself.
 func goTo(w chromium.Window, address string) {
 	w.T.Helper()
-	w.Run(chromedp.ActionFunc(func(ctx context.Context) error {
-		return cdp.Execute(ctx, cdppage.CommandNavigate, cdppage.Navigate(address), nil)
-	}))
+	w.Call(cdppage.Navigate, cdppage.NavigateParams{URL: address})
 }
 
 func awaitText(w chromium.Window, text string) {
@@ -130,10 +125,11 @@ func awaitText(w chromium.Window, text string) {
 func addPasskey(w chromium.Window, key *passkeytest.Key) {
 	w.T.Helper()
 	key.Counter += 10 // beyond what an earlier window has counted
-	encode := base64.StdEncoding.EncodeToString
-	w.Run(webauthn.AddCredential(w.Reader, &webauthn.Credential{
-		CredentialID: encode(key.ID), RpID: site.RelyingParty, PrivateKey: encode(key.PKCS8()), SignCount: int64(key.Counter),
-	}))
+	passkey := &webauthn.Credential{
+		CredentialID: key.ID, RpID: site.RelyingParty, PrivateKey: key.PKCS8(), SignCount: float64(key.Counter),
+	}
+	w.Call(devtools.AddPasskey,
+		devtools.AddPasskeyParams{AuthenticatorID: w.Reader, Passkey: devtools.Passkey{Credential: passkey}})
 }
 
 // readBlock returns a named block, with the test's own addresses and secrets.

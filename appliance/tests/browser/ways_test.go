@@ -32,7 +32,7 @@ func walkWays(c *chromium.Browser, config site.Config) {
 	s.AddDevice("ann", s.StepUp("ann", app.NextCode()))
 
 	w := c.NewWindow()
-	w.Run(chromedp.EmulateViewport(390, 760))
+	w.Do(chromedp.EmulateViewport(390, 760))
 	w.Open(s.PortalURL)
 	w.Fill("#user", "ann")
 	submitWrong(w, "#password", "wrong", "#sign-in")
@@ -81,10 +81,10 @@ func seeWay(w chromium.Window, screen, heading string) {
 		w.T.Errorf("%s shows %s headings and main buttons", screen, count)
 	}
 
-	w.Run(chromedp.EmulateViewport(320, 256))
+	w.Do(chromedp.EmulateViewport(320, 256))
 	w.UseElement(":focus", `e.scrollIntoView({block: "nearest"}), "shown"`)
 	w.KeepViewport(screen + "-zoom")
-	w.Run(chromedp.EmulateViewport(390, 760))
+	w.Do(chromedp.EmulateViewport(390, 760))
 }
 
 // seeError loads the page again at 400% zoom, and expects the error in view, with the focused control that it describes.
@@ -92,12 +92,12 @@ func seeError(w chromium.Window, screen, text string) {
 	w.T.Helper()
 	w.See(screen+"-error", text)
 
-	w.Run(chromedp.EmulateViewport(320, 256))
+	w.Do(chromedp.EmulateViewport(320, 256))
 	w.Leave(`(history.scrollRestoration = "manual", location.reload())`)
 	w.UseElement(":focus[aria-describedby~=said]", `[e, document.querySelector("#said")].
 		map((x) => x.getBoundingClientRect()).every((box) => box.top >= 0 && box.bottom <= innerHeight) ? "in view" : ""`)
 	w.KeepViewport(screen + "-error-zoom")
-	w.Run(chromedp.EmulateViewport(390, 760))
+	w.Do(chromedp.EmulateViewport(390, 760))
 }
 
 func TestAppMakesNoPasskeyForAUsedInvitation(t *testing.T) {
@@ -175,7 +175,7 @@ func TestDeskHasTheCompanysLookAndTheReadersTimeZone(t *testing.T) {
 	s.EnrolApp(s.Invite("ann"))
 
 	w := c.NewWindow()
-	w.Run(emulation.SetTimezoneOverride("Asia/Kolkata"))
+	w.Call(emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Kolkata"})
 	w.Open(s.Invite("hal"))
 	w.Click("#begin-passkey")
 	w.Click("#create")

@@ -16,8 +16,8 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/cdproto/webauthn"
 	"github.com/chromedp/chromedp"
 
@@ -51,14 +51,13 @@ func Start(t *testing.T, language string) *Browser {
 		chromedp.Flag("no-sandbox", os.Geteuid() == 0),
 	}
 	allocator, release := chromedp.NewExecAllocator(context.Background(), options...)
-	// chromedp logs events that are newer than it.
-	ctx, _ := chromedp.NewContext(allocator, chromedp.WithErrorf(func(string, ...any) {}))
+	ctx, _ := chromedp.NewContext(allocator)
 	t.Cleanup(func() {
 		_ = chromedp.Cancel(ctx) // waits for Chromium to end
 		release()
 		_ = os.RemoveAll(dir)
 	})
-	rig.Check(t, chromedp.Run(ctx))
+	rig.Check(t, chromedp.Do(ctx))
 	return &Browser{T: t, Ctx: ctx, Language: language}
 }
 
@@ -71,64 +70,99 @@ type Window struct {
 
 func (c *Browser) NewWindow() Window {
 	c.T.Helper()
-	onBrowser := cdp.WithExecutor(c.Ctx, chromedp.FromContext(c.Ctx).Browser)
-	profile, err := target.CreateBrowserContext().Do(onBrowser)
-	rig.Check(c.T, err)
-	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(onBrowser)
-	rig.Check(c.T, err)
-	tab, closeTab := chromedp.NewContext(c.Ctx, chromedp.WithTargetID(id))
-	c.T.Cleanup(closeTab)
-	chromedp.ListenTarget(tab, c.ReportScriptError)
-	w := Window{Browser: c, Tab: tab}
-	addReader := chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		w.Reader, err = webauthn.AddVirtualAuthenticator(&webauthn.VirtualAuthenticatorOptions{
-			Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportInternal,
-			HasResidentKey: true, HasUserVerification: true,
-			IsUserVerified: true, HasPrf: true, AutomaticPresenceSimulation: true,
-		}).Do(ctx)
-		return err
-	})
-	rig.Check(c.T, chromedp.Run(tab, chromedp.EmulateViewport(375, 667), webauthn.Enable(), addReader))
+	w := c.openTab(c.Ctx, chromedp.WithNewBrowserContext())
+	w.Do(chromedp.EmulateViewport(375, 667))
+
+	reader := &webauthn.VirtualAuthenticatorOptions{
+		Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportInternal,
+		HasResidentKey: true, HasUserVerification: true,
+		IsUserVerified: true, HasPrf: true, AutomaticPresenceSimulation: true,
+	}
+	w.Call(webauthn.Enable, webauthn.EnableParams{})
+	added := w.Call(webauthn.AddVirtualAuthenticator, webauthn.AddVirtualAuthenticatorParams{Options: reader})
+	w.Reader = added.AuthenticatorID
 	return w
+}
+
+// openTab opens a tab that closes when the test ends.
+func (c *Browser) openTab(parent context.Context, option chromedp.ContextOption) Window {
+	c.T.Helper()
+	tab, closeTab := chromedp.NewContext(parent, option, chromedp.WithListener(c.ReportScriptError))
+	c.T.Cleanup(closeTab)
+	rig.Check(c.T, chromedp.Do(tab)) // the first run's context is the tab's life: it has no deadline
+	return Window{Browser: c, Tab: tab}
 }
 
 // ReportScriptError also reports what the content security policy forbids.
 func (c *Browser) ReportScriptError(event any) {
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
-		c.T.Errorf("a script has failed: %v", e.ExceptionDetails)
+		c.T.Errorf("a script has failed: %v", &chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails})
 	case *log.EventEntryAdded:
 		isExpected := c.ExpectedError != "" && strings.Contains(e.Entry.Text, c.ExpectedError)
-		if e.Entry.Level == log.LevelError && e.Entry.Source != log.SourceNetwork && !isExpected {
+		if e.Entry.Level == log.EntryLevelError && e.Entry.Source != log.EntrySourceNetwork && !isExpected {
 			c.T.Errorf("the browser says: %s", e.Entry.Text)
 		}
 	}
 }
 
-func (w Window) Run(actions ...chromedp.Action) {
+// Run returns an action's result. If the action fails, so does the test.
+func (w Window) Run[T any](action chromedp.Action[T]) T {
 	w.T.Helper()
 	ctx, cancel := context.WithTimeout(w.Tab, rig.Patience)
 	defer cancel()
-	rig.Check(w.T, chromedp.Run(ctx, actions...))
+	result, err := chromedp.Run(ctx, action)
+	rig.Check(w.T, err)
+	return result
+}
+
+// Do runs actions that have no result, in order.
+func (w Window) Do(steps ...chromedp.Action[chromedp.Void]) {
+	w.T.Helper()
+	w.Run(chromedp.Steps(steps...))
+}
+
+// Call sends a command of the DevTools protocol to the tab, and returns its result.
+func (w Window) Call[P, R any](command cdp.Command[P, R], params P) R {
+	w.T.Helper()
+	return w.Run(func(ctx context.Context, target *chromedp.Target) (R, error) {
+		return cdp.Call(ctx, target, command, params)
+	})
+}
+
+// SetOffline cuts the window's network off, or restores it. One command stops requests, the other sets navigator.onLine.
+func (w Window) SetOffline(isOffline bool) {
+	w.T.Helper()
+	const unlimited = -1
+	everyRequest := &network.Conditions{Offline: isOffline, DownloadThroughput: unlimited, UploadThroughput: unlimited}
+	w.Call(network.EmulateNetworkConditionsByRule, network.EmulateNetworkConditionsByRuleParams{
+		EmulateOfflineServiceWorker: new(isOffline), MatchedNetworkConditions: []*network.Conditions{everyRequest},
+	})
+	w.Call(network.OverrideNetworkState, network.OverrideNetworkStateParams{
+		Offline: isOffline, DownloadThroughput: unlimited, UploadThroughput: unlimited,
+	})
 }
 
 // Open loads a page anew, also if only its fragment differs.
 func (w Window) Open(address string) {
 	w.T.Helper()
-	w.Run(chromedp.Navigate("about:blank"), chromedp.Navigate(address))
+	w.Do(chromedp.Navigate("about:blank"), chromedp.Navigate(address))
 }
 
 // AwaitScript runs a script until it returns a text that isn't empty. Pages are left and loaded meanwhile.
 func (w Window) AwaitScript(script string) (result string) {
 	w.T.Helper()
-	rig.Eventually(w.T, func(context.Context) error {
+	rig.Eventually(w.T, func(context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(w.Tab, 5*time.Second)
 		defer cancel()
-		if err := chromedp.Run(ctx, chromedp.Evaluate(script, &result)); err != nil || result != "" {
+		result, err = chromedp.Run(ctx, chromedp.Evaluate[string](script))
+		if err != nil {
 			return err
 		}
-		var shown string
-		_ = chromedp.Run(ctx, chromedp.Evaluate(`document.body.innerText`, &shown))
+		if result != "" {
+			return nil
+		}
+		shown, _ := chromedp.Run(ctx, chromedp.Evaluate[string](`document.body.innerText`))
 		return fmt.Errorf("nothing comes of %s on:\n%s", script, shown)
 	})
 	return result
@@ -188,8 +222,7 @@ func (w Window) See(screen, text string) {
 	for _, scheme := range []string{"forced", "dark", "light"} {
 		w.emulateScheme(scheme)
 		if folder != "" {
-			var picture []byte
-			w.Run(chromedp.FullScreenshot(&picture, 100))
+			picture := w.Run(chromedp.FullScreenshot(100))
 			rig.Write(w.T, filepath.Join(folder, screen+"-"+scheme+".png"), string(picture))
 		}
 		if w.Inspect != nil {
@@ -205,19 +238,18 @@ func (w Window) emulateScheme(scheme string) {
 	if scheme == "forced" {
 		scheme, forced = "dark", "active"
 	}
-	w.Run(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{
+	w.Call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
 		{Name: "prefers-color-scheme", Value: scheme},
 		{Name: "forced-colors", Value: forced},
 		{Name: "prefers-reduced-motion", Value: "reduce"},
-	}))
+	}})
 }
 
 // KeepViewport keeps a picture of what is in view, if STRONGROOM_SCREENSHOTS names a folder.
 func (w Window) KeepViewport(screen string) {
 	w.T.Helper()
 	if folder := os.Getenv("STRONGROOM_SCREENSHOTS"); folder != "" {
-		var picture []byte
-		w.Run(chromedp.CaptureScreenshot(&picture))
+		picture := w.Run(chromedp.CaptureScreenshot())
 		rig.Write(w.T, filepath.Join(folder, screen+".png"), string(picture))
 	}
 }

@@ -3,16 +3,11 @@
 package chromium
 
 import (
-	"context"
 	"fmt"
 
-	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	cdppage "github.com/chromedp/cdproto/page"
-	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
-
-	"strongroom.internal/tests/rig"
 )
 
 const IPhoneAgent = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_5 like Mac OS X) AppleWebKit/605.1.15 " +
@@ -21,31 +16,19 @@ const IPhoneAgent = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_5 like Mac OS X) Appl
 // NewTab shares the window's cookies and storage.
 func (w Window) NewTab() Window {
 	w.T.Helper()
-	onBrowser := cdp.WithExecutor(w.Ctx, chromedp.FromContext(w.Ctx).Browser)
-	info, err := target.GetTargetInfo().WithTargetID(chromedp.FromContext(w.Tab).Target.TargetID).Do(onBrowser)
-	rig.Check(w.T, err)
-	id, err := target.CreateTarget("about:blank").WithBrowserContextID(info.BrowserContextID).Do(onBrowser)
-	rig.Check(w.T, err)
-	tab, closeTab := chromedp.NewContext(w.Ctx, chromedp.WithTargetID(id))
-	w.T.Cleanup(closeTab)
-	chromedp.ListenTarget(tab, w.ReportScriptError)
-	rig.Check(w.T, chromedp.Run(tab))
-	return Window{Browser: w.Browser, Tab: tab}
+	return w.openTab(w.Tab, chromedp.WithNewWindow(false))
 }
 
 // BecomeInstalledApp makes the window say of itself what an app on an iPhone's Home Screen does.
 func (w Window) BecomeInstalledApp() {
 	w.T.Helper()
-	w.Run(emulation.SetUserAgentOverride(IPhoneAgent))
+	w.Call(emulation.SetUserAgentOverride, emulation.SetUserAgentOverrideParams{UserAgent: IPhoneAgent})
 	w.RunOnEachPage(`navigator.standalone = true`)
 }
 
 func (w Window) RunOnEachPage(script string) {
 	w.T.Helper()
-	w.Run(chromedp.ActionFunc(func(ctx context.Context) error {
-		_, err := cdppage.AddScriptToEvaluateOnNewDocument(script).Do(ctx)
-		return err
-	}))
+	w.Call(cdppage.AddScriptToEvaluateOnNewDocument, cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: script})
 }
 
 // Leave runs a script such as history.back(), and waits for the next page or screen. That must not be the browser's own
