@@ -90,22 +90,27 @@ func TestRackOfTPMsIsCreatedExtendedAndRestoredByPairing(t *testing.T) {
 }
 
 // A rack from before pairing has the approval key in each folder, and its nodes need it to join.
-func TestRackOfTPMsWithAnEarlierProgramGoesOnWithoutPairing(t *testing.T) {
+func TestRackOfTPMsFromBeforePairingGoesOnWithoutIt(t *testing.T) {
 	t.Parallel()
 	need.Installed(t, "softhsm2-util", "swtpm")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	config := Config{Dir: t.TempDir(), Binary: "/bin/false", Nodes: 2, Hardware: TPM}
-	r, err := Create(ctx, config)
-	if err == nil {
-		config.Binary, err = TestBinary(ctx)
-	}
-	if err == nil {
-		r, err = Open(config)
-	}
+	binary, err := TestBinary(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
+	r, err := Create(ctx, Config{Dir: t.TempDir(), Binary: binary, Nodes: 2, Hardware: TPM})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r.usesPairing = false // as Open reads it from such a folder
+	for _, c := range r.Chassis {
+		if err := c.provision(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+
 	if err := errors.Join(r.Up(ctx), r.Close()); err != nil {
 		t.Error(err)
 	}
