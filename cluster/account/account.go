@@ -1,35 +1,9 @@
 package account
 
-import "encoding/binary"
-
-// Create makes an account. If the account exists, nothing changes and the outcome is Exists.
-type Create struct {
-	Class string `cbor:"1,keyasint,omitempty"` // the account's class, for policy: see Enrolment
-	// Person links a new account to a person in the directory. If another account has that person's id, no account is
-	// created.
-	Person *SetPerson `cbor:"2,keyasint,omitempty"`
-}
-
-func (*Create) operationName() string { return "create-account" }
-
-func (q *Create) validate(v *validation) {
-	v.check(isValidClass(q.Class), "class", "must consist of lower-case letters, digits and hyphens")
-	if q.Person != nil {
-		q.Person.validate(v)
-	}
-}
-
-func (q *Create) fingerprint() (kind uint8, about uint64) {
-	if q.Person != nil {
-		return requestCreate, digest(q.Class, q.Person.ID, q.Person.Login)
-	}
-	if q.Class == "" {
-		return requestCreate, 0
-	}
-	return requestCreate, digest(q.Class)
-}
-
-func (*Create) decidesAnyName() {}
+import (
+	"cmp"
+	"encoding/binary"
+)
 
 // decide creates the account. If the name has a placeholder record from earlier guesses (see State.Phantom), their
 // failed attempts still count.
@@ -66,27 +40,6 @@ func (q *Create) decide(policy Policy, prev *State, cmd *Command) Decision {
 	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }
 
-// createAndEnrol creates an account and enrols its first credential in one step, with the log entries of both. A
-// refusal leaves no account.
-func createAndEnrol(policy Policy, prev *State, cmd *Command) Decision {
-	create := *cmd
-	create.Enrol, create.Create, create.Request, create.CodeMAC = nil, &Create{}, RequestID{}, nil
-	first := Apply(policy, prev, &create)
-	if first.Next == nil {
-		return first
-	}
-
-	decision := Apply(policy, first.Next, cmd)
-	switch {
-	case decision.Entry == nil: // stale, or the answer that a phantom remembers
-		return decision
-	case decision.Result.Outcome != Done:
-		return logOnly(prev, cmd, verdict{outcome: decision.Result.Outcome, macs: cmd.macCount()})
-	}
-	decision.creationEntry, first.Entry.Request = first.Entry, decision.Entry.Request
-	return decision
-}
-
 // initialKeysValue derives a new account's first State.Keys, the version number of its credentials, from its salt.
 // It is never 0, which stands for "no account", and it differs from the values that an earlier account of the same name
 // had.
@@ -94,28 +47,6 @@ func initialKeysValue(salt []byte) uint64 {
 	var b [8]byte
 	copy(b[2:], salt)
 	return binary.BigEndian.Uint64(b[:]) + 1
-}
-
-// Delete removes an account, its credentials and the salt of its pseudonym. The log keeps its entries, but nobody can
-// link them to the person any more. An account that has a factor is deleted after a wait, or with a proof of its owner.
-type Delete struct {
-	SignIn string `cbor:"1,keyasint,omitempty"` // for a change, and verified recently
-	// Leaver marks the cluster's own, scheduled erasure of the account of somebody who has left. It has no effect on
-	// other accounts.
-	Leaver bool `cbor:"2,keyasint,omitempty"`
-	// Directory says that the account is deleted because of its DirectorySuspension. It does nothing without one.
-	Directory bool `cbor:"3,keyasint,omitempty"`
-}
-
-func (*Delete) operationName() string { return "delete-account" }
-
-func (q *Delete) validate(v *validation) { v.checkText("sign-in", q.SignIn, 0, MaxID) }
-
-func (q *Delete) fingerprint() (kind uint8, about uint64) {
-	if q.Directory {
-		return requestDelete, 1
-	}
-	return requestDelete, 0
 }
 
 func (q *Delete) decide(policy Policy, prev *State, cmd *Command) Decision {
@@ -146,19 +77,52 @@ func (q *Delete) eraseOrWait(policy Policy, prev *State, cmd *Command) Decision 
 	return decision
 }
 
-// Classify sets the account's class, a label by which the policy decides who is eligible for two-factor protection. An
-// empty class removes it.
-type Classify struct {
-	Class string `cbor:"1,keyasint,omitempty"`
+// isLeaverDeletion reports whether a deletion is treated as that of an employee who has left: the account is managed,
+// and its owner hasn't agreed.
+func (s *State) isLeaverDeletion(policy Policy, cmd *Command, signInID string) bool {
+	at := committedTime(s, cmd)
+	if s.Management.Erase != 0 {
+		return at < s.Management.Erase
+	}
+	return s.ManagedAt(policy, at) &&
+		(s.mustWaitToRemove(policy, cmd, signInID) ||
+			s.needsOfficerReset(policy, at) && !policy.OpenEnrolment && !s.isRemovalWaitOver(at))
 }
 
-func (*Classify) operationName() string { return "set-account-class" }
-
-func (q *Classify) validate(v *validation) {
-	v.check(isValidClass(q.Class), "class", "must consist of lower-case letters, digits and hyphens")
+// scheduleLeaverErasure suspends the account of an employee who has left, and schedules its erasure. The account is
+// erased only after a waiting period, so that somebody with a stolen front-end key can't delete it and create it again
+// at once. The owner can't veto the erasure.
+func (s *State) scheduleLeaverErasure(policy Policy, cmd *Command) Decision {
+	next := nextState(s, cmd)
+	if s.Management.Erase != 0 {
+		return saveAndRemember(next, cmd, verdict{outcome: NotYet, retryAt: s.Management.Erase})
+	}
+	next.Management.Erase, next.Suspended = next.Time+policy.removalWait(), cmp.Or(next.Suspended, next.Time)
+	next.removeInvitedSeed(policy)
+	next.Invitation = Invitation{}
+	cancelled := next.cancelSignIns(s)
+	next.removeVerifiedSignIns("")
+	decision := saveAndRemember(next, cmd, verdict{outcome: NotYet, retryAt: next.Management.Erase})
+	decision.addNotices(cmd, cancelled...)
+	decision.endPendingWaysIn(policy, cmd, s, "", "by a deletion")
+	decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeLeft, Ready: next.Management.Erase},
+		next.Management.Erase)
+	return decision
 }
 
-func (q *Classify) fingerprint() (kind uint8, about uint64) { return requestClassify, digest(q.Class) }
+// noteDeletion records whether the pending deletion is the directory's, so that the directory can cancel only its own.
+// It runs after every Delete that doesn't erase the account. s is the new state.
+func (s *State) noteDeletion(deletion *Delete, prev *State) {
+	suspension := &s.Person.Suspension
+	switch {
+	case suspension.Since == 0:
+	case !deletion.Directory:
+		suspension.Deleted = false
+		suspension.Alone = suspension.Alone && s.Management.Erase == 0
+	case s.Management.Erase != prev.Management.Erase || s.Removable != prev.Removable:
+		suspension.Deleted = true
+	}
+}
 
 func (q *Classify) decide(_ Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
@@ -168,4 +132,50 @@ func (q *Classify) decide(_ Policy, prev *State, cmd *Command) Decision {
 		decision.Entry.Detail = q.Class
 	}
 	return decision
+}
+
+func (q *SetPerson) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	outcome := q.checkID(policy, prev, cmd)
+	if outcome == Done {
+		q.copyTo(&next.Person)
+	}
+	return saveAndRemember(next, cmd, verdict{outcome: outcome})
+}
+
+// checkID returns Done if the account is linked to this person's id already, or may be. prev is nil if the command
+// creates the account.
+func (q *SetPerson) checkID(policy Policy, prev *State, cmd *Command) Outcome {
+	exists := prev != nil
+	switch {
+	case policy.Level < levelPeople:
+		return RefusedByPolicy
+	case exists && prev.Person.ID == q.ID:
+		return Done
+	case exists && (prev.Person.ID != "" || !prev.Invitable(policy, cmd.Time)):
+		return PersonFixed
+	case policy.PersonTaken:
+		return PersonTaken
+	}
+	return Done
+}
+
+func (q *SetPerson) copyTo(person *Person) {
+	person.ID, person.Login, person.Renamed = q.ID, q.Login, q.Renamed
+}
+
+// decide sets the account's person id. It keeps Renamed and the directory's suspension: both only restrict access, and
+// the directory synchronisation clears them if they no longer apply.
+func (q *LinkPerson) decide(_ Policy, prev *State, cmd *Command) Decision {
+	switch {
+	case prev.Person.ID == q.ID:
+		return logOnly(prev, cmd, verdict{outcome: Exists})
+	case prev.Person.ID != q.Replaces:
+		return logOnly(prev, cmd, verdict{outcome: Conflict})
+	case q.Taken:
+		return logOnly(prev, cmd, verdict{outcome: PersonTaken})
+	}
+	next := nextState(prev, cmd)
+	next.Person.ID, next.Person.Login, next.Person.Mails = q.ID, "", InvitationMails{}
+	return saveState(next, cmd, verdict{outcome: Done})
 }

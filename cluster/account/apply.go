@@ -3,8 +3,6 @@ package account
 import (
 	"slices"
 	"strings"
-
-	"strongroom.internal/cluster/audit"
 )
 
 // Apply decides one command on an account's state; nil is the state of a name without a record. It changes neither
@@ -107,165 +105,72 @@ func Readable(decision Decision, prev *State, cmd *Command) Decision {
 	return logOnly(prev, cmd, verdict{outcome: Conflict, macs: cmd.macCount()})
 }
 
-// dispatch makes the checks that are common to all commands, and then lets the command's kind decide. The order of the
-// checks is a security property. First, a request that was answered gets the same answer again, whatever has happened
-// to the account since. Next, a name without an account gets NotFound, except from an anyNameKind. An account that uses
-// the older scheme, two-step verification, refuses the factors of the newer scheme, right or wrong. Last, each kind
-// that compares a code checks whether the account is locked before it looks at the code.
-func dispatch(policy Policy, prev *State, cmd *Command) Decision {
-	if cmd.hasOutdatedKey(policy) {
-		return staleDecision
+// createAndEnrol creates an account and enrols its first credential in one step, with the log entries of both. A
+// refusal leaves no account.
+func createAndEnrol(policy Policy, prev *State, cmd *Command) Decision {
+	create := *cmd
+	create.Enrol, create.Create, create.Request, create.CodeMAC = nil, &Create{}, RequestID{}, nil
+	first := Apply(policy, prev, &create)
+	if first.Next == nil {
+		return first
 	}
 
-	if request := prev.findRequest(cmd.Request, cmd.Time); request != nil {
-		if !cmd.isRetryOf(request) {
-			return refuseIgnoringProof(policy, prev, cmd, Conflict)
-		}
-		return Decision{Result: Result{
-			Outcome: request.Outcome, Credential: request.Credential, Replayed: true,
-			Assurance: request.Assurance, Entry: request.Entry,
-		}}
+	decision := Apply(policy, first.Next, cmd)
+	switch {
+	case decision.Entry == nil: // stale, or the answer that a phantom remembers
+		return decision
+	case decision.Result.Outcome != Done:
+		return logOnly(prev, cmd, verdict{outcome: decision.Result.Outcome, macs: cmd.macCount()})
 	}
-
-	cmdKind := cmd.kind()
-	if prev == nil || prev.Phantom {
-		if _, ok := cmdKind.(anyNameKind); !ok {
-			return logOnly(prev, cmd, verdict{outcome: NotFound, macs: cmd.macCount()})
-		}
-	}
-	if prev.isRefusedAsNonPasskey(policy, cmd) {
-		return refuseIgnoringProof(policy, prev, cmd, RefusedByPolicy)
-	}
-
-	if prev != nil && prev.Passkeys.Only && cmd.addsNonPasskey() {
-		outcome := KeysOnly
-		if cmd.TrustBrowser != nil { // as for a name without an account
-			outcome = StepUp
-		}
-		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: outcome, macs: cmd.macCount()})
-	}
-
-	if prev.isProofOfOtherScheme(cmd) {
-		return refuseOtherScheme(prev, cmd)
-	}
-	if prev.IsEveryCodeRefusedByRules(policy, cmd) {
-		return refuseIgnoringProof(policy, prev, cmd, RefusedByRule)
-	}
-	if _, locked := prev.LockedAt(cmd.Time); cmd.Throttled != 0 && policy.Level >= levelModuleThrottles && !locked {
-		return refuseThrottled(prev, cmd)
-	}
-	if policy.enforcesStepUps() && prev != nil && !prev.Phantom {
-		return prev.decideUnderChangeRules(policy, cmd)
-	}
-	return cmdKind.decide(policy, prev, cmd)
-}
-
-// refuseIgnoringProof refuses a command whether its proof is right or wrong, for example because another request has
-// used its id. That counts as a failed attempt only if a code was compared.
-func refuseIgnoringProof(policy Policy, prev *State, cmd *Command, outcome Outcome) Decision {
-	result := verdict{outcome: outcome, macs: cmd.macCount()}
-	if _, locked := prev.LockedAt(cmd.Time); prev == nil || policy.Level < levelComparedCodesAreCharged || locked ||
-		!cmd.hasComparedCode() {
-		return logOnly(prev, cmd, result)
-	}
-	next := nextState(prev, cmd)
-	next.chargeFailure(prev.attemptCost("")+prev.countLiveCodes("", next.Time)*costPerCode[CodeDigits], next.Time)
-	return saveState(next, cmd, result)
-}
-
-// verdict is the outcome of a command, with the details for its result and its log entry.
-type verdict struct {
-	outcome Outcome
-	retryAt Time
-	// credential goes into the result, and key into the log entry. The log may reveal more than the caller is told.
-	credential string
-	key        *Credential
-	clusterKey string // a key of the cluster, instead of a credential
-	subject    string // what the command is about, if the operation doesn't say it
-	macs       uint32
-	detail     string
-}
-
-var staleDecision = Decision{Result: Result{Outcome: Stale}}
-
-// committedTime is the command's time, or the account's if that is later. So it never runs backwards.
-func committedTime(state *State, cmd *Command) Time {
-	if state == nil {
-		return cmd.Time
-	}
-	return max(state.Time, cmd.Time)
-}
-
-// nextState starts the new state: a shallow copy of the old one, at the command's time. It still shares its slices with the old
-// one.
-func nextState(prev *State, cmd *Command) *State {
-	next := *prev
-	next.Time = committedTime(prev, cmd)
-	return &next
-}
-
-// orPhantom returns s or, if s is nil, a new phantom: a record that lets an unknown name answer like an account. It
-// returns nil if the command has no salt for the phantom.
-func (s *State) orPhantom(cmd *Command) *State {
-	if s != nil || len(cmd.Salt) != SaltSize {
-		return s
-	}
-	return &State{Version: stateVersion, Phantom: true, Salt: cmd.Salt}
-}
-
-// cloneCredentials copies the credentials of a new state, so that they can be changed.
-func (s *State) cloneCredentials() { s.Credentials = slices.Clone(s.Credentials) }
-
-// saveAndRemember returns the decision to store the new state and write a log entry. next remembers the answer, so that
-// a retry of the request gets it again. That is why most refusals store a state too.
-func saveAndRemember(next *State, cmd *Command, result verdict) Decision {
-	decision := saveState(next, cmd, result)
-	if cmd.Request != (RequestID{}) {
-		next.rememberAnswer(cmd, decision.Result)
-		decision.addedRequest = true
-	}
+	decision.creationEntry, first.Entry.Request = first.Entry, decision.Entry.Request
 	return decision
 }
 
-// saveState returns the decision to store the new state and write a log entry, without remembering the answer for
-// retries. The entry also reports how many earlier refusals were only counted, and not logged.
-func saveState(next *State, cmd *Command, result verdict) Decision {
-	decision := logOnly(next, cmd, result)
-	if decision.Entry != nil {
-		decision.Entry.Coalesced = next.Refused.Count
-		decision.Entry.MACs += next.Refused.MACs
-		next.Refused = Refused{}
+// spendPasskeyApproval marks a passkey's approval of a change as used. Otherwise a node could repeat the change after
+// the owner has undone it. d is the decision that made the change to prev.
+func (d *Decision) spendPasskeyApproval(policy Policy, prev *State, cmd *Command) {
+	_, _, signInID := cmd.changeToSign(prev)
+	if i := d.Next.signInIndex(signInID); i >= 0 && prev.hasPasskeyApproval(policy, cmd, signInID) {
+		d.Next.cloneChallenge(i).Change = nil
 	}
-	decision.Next = next
-	return decision
 }
 
-// logOnly returns the decision to write a log entry and leave the state as it is. For a name without a record, the entry has a
-// pseudonym that is used only once.
-func logOnly(state *State, cmd *Command, result verdict) Decision {
-	salt := cmd.Salt
-	if state != nil {
-		salt = state.Salt
+// assuranceOf returns the strength of authentication that an accepted command proves, together with the password that
+// the front-end checks. by is the credential or channel of the proof.
+//
+// If two-factor protection or passkeys-only mode is on, these count as two factors: a code of a device, an
+// authenticator or a phone, a backup code, a passkey, or a trusted browser or device. If the older two-step
+// verification is on, these count as two-step: a code that was sent to one of its phones, or its recovery key. Nothing
+// else counts, and neither scheme accepts the other's proofs: see isProofOfOtherScheme.
+//
+// A web app's proof counts as two factors even while protection is off, because its front-end, the portal, never lets
+// anybody in with a password alone.
+func (s *State) assuranceOf(policy Policy, cmd *Command, by string) Assurance {
+	switch {
+	case cmd.Verify != nil, cmd.Enter != nil, cmd.CheckBrowser != nil, cmd.CheckDevice != nil,
+		cmd.VerifyBackupCode != nil, cmd.VerifyPasskey != nil:
+		isWebApp := policy.Level >= levelWebApps && s.Find(credentialOfChannel(by)).IsWebApp()
+		if s.Assurance() == TwoFactorLevel || isWebApp {
+			return TwoFactorLevel
+		}
+		return PasswordLevel
+	case cmd.VerifyTwoStep != nil && s.Enrolment.Mode == TwoStep:
+		return TwoStepLevel
 	}
-	if len(salt) != SaltSize {
-		return staleDecision
-	}
+	return InvalidAssurance
+}
 
-	pseudonym, request := hashAccountAndRequest(salt, cmd)
-	entry := &audit.Entry{
-		Time: int64(committedTime(state, cmd)), Tenant: cmd.Tenant,
-		Account: pseudonym, Actor: cmd.Actor, Request: request, Operation: cmd.operationName(),
-		MACs: result.macs, Outcome: result.outcome.String(), Node: cmd.Node, Module: cmd.Module,
+// trimRequests drops one remembered answer if there are more than MaxRequests. It drops the oldest whose outcome isn't
+// Accepted, or else the oldest of all. Strangers can cause refusals without a password, and those must not push out the
+// answer that the owner's retry needs. The newer half of the list always stays.
+func (s *State) trimRequests(policy Policy) {
+	if len(s.Requests) <= MaxRequests {
+		return
 	}
-	if result.key != nil {
-		entry.Key, entry.KeyVersion = result.key.ID, result.key.KeyVersion
-	} else if result.clusterKey != "" {
-		entry.Key, entry.KeyVersion = result.clusterKey, 1
+	old := s.Requests[:MaxRequests/2]
+	if policy.Level < levelKeepsNewerAnswers {
+		old = s.Requests[:MaxRequests]
 	}
-
-	entry.Subject, entry.Detail = result.subject, result.detail
-	return Decision{
-		Result: Result{Outcome: result.outcome, RetryAt: result.retryAt, Credential: result.credential},
-		Entry:  entry,
-	}
+	i := max(0, slices.IndexFunc(old, func(r Request) bool { return r.Outcome != Accepted }))
+	s.Requests = slices.Delete(s.Requests, i, i+1)
 }

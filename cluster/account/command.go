@@ -1,13 +1,10 @@
 package account
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"unicode/utf8"
 )
-
-// Time is a moment in Unix milliseconds.
-type Time int64
 
 // Command is one act on one account, with the facts that its decision needs. Exactly one of the pointers is set.
 type Command struct {
@@ -120,89 +117,6 @@ type Command struct {
 	LinkPerson *LinkPerson `cbor:"-"`
 }
 
-// RequestID is the first 16 bytes of SHA-256 over the actor and its Idempotency-Key. So two clients never share one.
-type RequestID [16]byte
-
-// kind is the interface that each kind of command implements, in the file of its noun. To add a kind, write its struct
-// with these methods, and add it to Command and to kinds.
-type kind interface {
-	// operationName is its name in log entries. The names are signed: never change one.
-	operationName() string
-	// validate reports everything that is wrong with it. A later release may widen the bounds, but never narrow them.
-	validate(v *validation)
-	// fingerprint returns what distinguishes a retry from a different request with the same id: a number that no other
-	// kind has, and a digest of what the request is about. It leaves out what a retry generates afresh: ids, seeds,
-	// certificates and matches. It is stored: add a new field to the digest only if the field is set.
-	fingerprint() (kind uint8, about uint64)
-	// decide is the transition: see Apply. The state is that of an account, unless the kind is an anyNameKind.
-	decide(policy Policy, prev *State, cmd *Command) Decision
-}
-
-// signedKind is a kind of command that may carry a device's signature. signatureDigest hashes the signature and the
-// signed data, or is 0 if there is none. It tells retries from new requests: otherwise, a wrong signature would get the
-// stored answer of the right one.
-type signedKind interface{ signatureDigest() uint64 }
-
-// macKind is a kind of command for which the node's HSM or TPM computes MACs. macCount returns how many. The log entry
-// records that number even if there is nothing left to decide, because the account was deleted or the request id was
-// used in the meantime: a key was used all the same.
-type macKind interface{ macCount() uint32 }
-
-// anyNameKind is a kind of command that answers for an unknown name as it does for an account, to prevent user
-// enumeration. Its state may be nil or a phantom. All other kinds answer NotFound for such a name.
-type anyNameKind interface{ decidesAnyName() }
-
-// kinds yields the operations that the command carries: exactly one, in a valid command. The most frequent ones come
-// first.
-func (c *Command) kinds(yield func(kind) bool) {
-	_ = yieldIfSet(yield, c.Verify) && yieldIfSet(yield, c.Enter) && yieldIfSet(yield, c.VerifyAppPassword) &&
-		yieldIfSet(yield, c.CheckBrowser) && yieldIfSet(yield, c.CheckDevice) &&
-		yieldIfSet(yield, c.Begin) && yieldIfSet(yield, c.Decide) && yieldIfSet(yield, c.Fetch) && yieldIfSet(yield, c.Send) &&
-		yieldIfSet(yield, c.Cancel) && yieldIfSet(yield, c.Spend) && yieldIfSet(yield, c.IssueToken) && yieldIfSet(yield, c.EndSession) &&
-		yieldIfSet(yield, c.VerifyPasskey) && yieldIfSet(yield, c.AddPasskey) && yieldIfSet(yield, c.SetKeysOnly) &&
-		yieldIfSet(yield, c.Create) && yieldIfSet(yield, c.Delete) && yieldIfSet(yield, c.Classify) && yieldIfSet(yield, c.ChangePassword) &&
-		yieldIfSet(yield, c.Enrol) && yieldIfSet(yield, c.Remove) && yieldIfSet(yield, c.Resync) &&
-		yieldIfSet(yield, c.Lose) && yieldIfSet(yield, c.UpdateDevice) && yieldIfSet(yield, c.Presence) &&
-		yieldIfSet(yield, c.AddPhone) && yieldIfSet(yield, c.EditPhone) && yieldIfSet(yield, c.SendPhone) && yieldIfSet(yield, c.VerifyPhone) &&
-		yieldIfSet(yield, c.SealPhones) &&
-		yieldIfSet(yield, c.CreateAppPassword) && yieldIfSet(yield, c.RevokeAppPassword) &&
-		yieldIfSet(yield, c.TrustBrowser) && yieldIfSet(yield, c.EndTrust) && yieldIfSet(yield, c.Protect) && yieldIfSet(yield, c.Unprotect) &&
-		yieldIfSet(yield, c.Veto) && yieldIfSet(yield, c.Suspend) && yieldIfSet(yield, c.MakeBackupCodes) && yieldIfSet(yield, c.VerifyBackupCode) &&
-		yieldIfSet(yield, c.Invite) && yieldIfSet(yield, c.Manage) && yieldIfSet(yield, c.Reset) &&
-		yieldIfSet(yield, c.IssuePass) && yieldIfSet(yield, c.InviteToAdd) && yieldIfSet(yield, c.Resume) &&
-		yieldIfSet(yield, c.SetPerson) && yieldIfSet(yield, c.ReturnMail) && yieldIfSet(yield, c.LinkPerson) &&
-		yieldIfSet(yield, c.EnrolTwoStep) && yieldIfSet(yield, c.SendTwoStep) && yieldIfSet(yield, c.VerifyTwoStep) &&
-		yieldIfSet(yield, c.EndTwoStep) && yieldIfSet(yield, c.MakeRecoveryKey) &&
-		yieldIfSet(yield, c.StartRecovery) && yieldIfSet(yield, c.RecoveryAct) && yieldIfSet(yield, c.ResetPassword) &&
-		yieldIfSet(yield, c.RedeemGrant) && yieldIfSet(yield, c.Waive) && yieldIfSet(yield, c.ReportDirectory) &&
-		yieldIfSet(yield, c.ReportRefusal) && yieldIfSet(yield, c.CountRefusals) && yieldIfSet(yield, c.DismissWarnings)
-}
-
-// yieldIfSet passes one of Command's operations to an iterator unless it is nil, and reports whether to go on.
-func yieldIfSet[T any, K interface {
-	*T
-	kind
-}](yield func(kind) bool, k K) bool {
-	return k == nil || yield(k)
-}
-
-// kind returns the operation that the command carries, such as its Verify or its Enrol.
-func (c *Command) kind() kind {
-	for cmdKind := range c.kinds {
-		return cmdKind
-	}
-	panic("an account command is of no kind") // Validate refuses it
-}
-
-func (c *Command) operationName() string { return c.kind().operationName() }
-
-func (c *Command) macCount() uint32 {
-	if k, ok := c.kind().(macKind); ok {
-		return k.macCount()
-	}
-	return 0
-}
-
 // Validate reports everything that is wrong with the command. Never propose an invalid command: every node would stop
 // at it. For the same reason a later release may widen the bounds, but never narrow them: the log holds commands of
 // earlier releases.
@@ -232,35 +146,41 @@ func (c *Command) Validate() error {
 	return errors.Join(v.errs...)
 }
 
-// validation collects the errors that are found while fields are validated. Without an error it allocates nothing more.
-type validation struct {
-	commandTime Time // the command's time
-	errs        []error
-}
-
-func (v *validation) check(ok bool, field, wrong string) {
-	if !ok {
-		v.errs = append(v.errs, fmt.Errorf("%s: %s", field, wrong))
+// committedTime is the command's time, or the account's if that is later. So it never runs backwards.
+func committedTime(state *State, cmd *Command) Time {
+	if state == nil {
+		return cmd.Time
 	}
+	return max(state.Time, cmd.Time)
 }
 
-func (v *validation) checkText(field, s string, least, most int) {
-	if len(s) < least || len(s) > most || !utf8.ValidString(s) {
-		v.errs = append(v.errs, fmt.Errorf("%s: must be %d to %d bytes of UTF-8", field, least, most))
+// EncodeCommand returns the canonical CBOR encoding of a command. It panics if the command is invalid, because every
+// node would stop at it. Call Validate first if the command depends on input.
+func EncodeCommand(cmd *Command) []byte {
+	if err := cmd.Validate(); err != nil {
+		panic(fmt.Sprintf("encoding a command: %v", err))
 	}
+	return must(encoder.Marshal(cmd))
 }
 
-// checkMatches validates the size of a node's list of credentials that a typed code has matched, and the lengths of
-// their ids.
-func (v *validation) checkMatches(list []Match) {
-	v.check(len(list) <= MaxMatches, "matches", "too many")
-	for i := range list {
-		v.checkText("match", list[i].Credential, 1, MaxID)
+// DecodeCommand reads a command. It accepts only what EncodeCommand makes. Everything else is ErrCommand. An unknown
+// kind or field is of a later release: if some nodes ignored it, their states would differ.
+func DecodeCommand(raw []byte) (*Command, error) {
+	cmd := &Command{}
+	if len(raw) > MaxCommand {
+		return nil, fmt.Errorf("%w: %d bytes are too many", ErrCommand, len(raw))
 	}
-}
+	if err := decoder.Unmarshal(raw, cmd); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCommand, err)
+	}
+	if err := cmd.Validate(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCommand, err)
+	}
 
-// checkSignature checks the form of a device's signature, and the time that is signed with it.
-func (v *validation) checkSignature(at Time, signature []byte) {
-	v.check(at > 0 && at <= MaxTime, "signed time", "out of bounds")
-	v.check(len(signature) > 0 && len(signature) <= MaxSignature, "signature", "too short or too long")
+	// The decoder accepts other orders of keys, longer forms of numbers and empty fields. Encoding the value again finds
+	// all of them.
+	if !bytes.Equal(raw, must(encoder.Marshal(cmd))) {
+		return nil, fmt.Errorf("%w: its encoding is not canonical", ErrCommand)
+	}
+	return cmd, nil
 }

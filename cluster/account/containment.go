@@ -3,55 +3,9 @@ package account
 import (
 	"math"
 	"slices"
-	"strings"
 
 	"strongroom.internal/cluster/audit"
 )
-
-// LevelContainment is the feature level from which all of containmentTable applies. From it on, a node may propose
-// ReportDirectory, and set Lose.SignIn for a device.
-const LevelContainment = 8
-
-// securityEvent is something that takes access away from whoever may have got into an account.
-type securityEvent uint8
-
-const (
-	eventSuspension securityEvent = iota + 1
-	eventDisabledUser
-	eventDirectoryPasswordChange
-	eventPortalPasswordChange // or by any other front-end
-	eventPasswordChangeAtRisk // wherever it is made: see State.AtRiskSince
-	eventLostPhone
-	eventSignOutEverywhere
-)
-
-// effect is what an event does to one kind of access: the feature level from which it ends that access permanently, or
-// one of the three constants that end nothing here.
-type effect uint32
-
-const (
-	isKept effect = math.MaxUint32 - iota
-	// isPaused access is rejected while the account is suspended, or the directory rejects its user.
-	isPaused
-	// endsAtNextUse is for sessions that their front-end ends, by Session.PasswordMark. The cluster learns of a change
-	// in the directory too late to tell them from those that began with the new password.
-	endsAtNextUse
-)
-
-func endsFrom(level uint32) effect { return effect(level) }
-
-func (e effect) endsUnder(policy Policy) bool { return e < endsAtNextUse && policy.Level >= uint32(e) }
-
-// containment is a row of containmentTable.
-type containment struct {
-	sessions     effect // with step-ups, authorisation codes, access tokens and the sessions of applications
-	browsers     effect
-	appPasswords effect
-	recovery     effect
-	// unusedSeeds are all authenticators that await their first code. Those that a step-up has added end with the
-	// sessions in any case: see endDependentEnrolments.
-	unusedSeeds effect
-}
 
 // containmentTable says what each event ends. A test compares it with "What each event revokes" in account-rules.md.
 var containmentTable = [...]containment{
@@ -104,6 +58,47 @@ var containmentTable = [...]containment{
 		recovery:     isKept,
 		unusedSeeds:  endsFrom(levelSeedsEndWithSessions),
 	},
+}
+
+// securityEvent is something that takes access away from whoever may have got into an account.
+type securityEvent uint8
+
+const (
+	eventSuspension securityEvent = iota + 1
+	eventDisabledUser
+	eventDirectoryPasswordChange
+	eventPortalPasswordChange // or by any other front-end
+	eventPasswordChangeAtRisk // wherever it is made: see State.AtRiskSince
+	eventLostPhone
+	eventSignOutEverywhere
+)
+
+// effect is what an event does to one kind of access: the feature level from which it ends that access permanently, or
+// one of the three constants that end nothing here.
+type effect uint32
+
+const (
+	isKept effect = math.MaxUint32 - iota
+	// isPaused access is rejected while the account is suspended, or the directory rejects its user.
+	isPaused
+	// endsAtNextUse is for sessions that their front-end ends, by Session.PasswordMark. The cluster learns of a change
+	// in the directory too late to tell them from those that began with the new password.
+	endsAtNextUse
+)
+
+func endsFrom(level uint32) effect { return effect(level) }
+
+func (e effect) endsUnder(policy Policy) bool { return e < endsAtNextUse && policy.Level >= uint32(e) }
+
+// containment is a row of containmentTable.
+type containment struct {
+	sessions     effect // with step-ups, authorisation codes, access tokens and the sessions of applications
+	browsers     effect
+	appPasswords effect
+	recovery     effect
+	// unusedSeeds are all authenticators that await their first code. Those that a step-up has added end with the
+	// sessions in any case: see endDependentEnrolments.
+	unusedSeeds effect
 }
 
 // revokeAccess ends what containmentTable lists for an event. spared is the sign-in with which the owner acts, if any:
@@ -160,25 +155,4 @@ func (d *Decision) endUnusedSeeds(policy Policy, cmd *Command) {
 		isReported := cmd.Suspend != nil && slices.Contains(cmd.Suspend.Credentials, credential.ID)
 		return credential.Unused && credential.ID != next.Invitation.Credential && !isReported
 	}))
-}
-
-// endAppPasswords revokes all app passwords, and tells their owner.
-func (d *Decision) endAppPasswords(policy Policy, cmd *Command) {
-	d.notifyOfRevokedAppPasswords(policy, cmd, d.Next.AppPasswords.List)
-
-	isInOwnEntry := cmd.ChangePassword != nil || cmd.RedeemGrant != nil
-	if revoked := d.Next.revokeAppPasswords(); len(revoked) > 0 && !isInOwnEntry {
-		d.logRevocation(new(RevokeAppPassword).operationName(), "", revoked)
-	}
-}
-
-// logRevocation adds a log entry for a side effect that uses no key.
-func (d *Decision) logRevocation(operation, subject string, ids []string) {
-	if d.Entry == nil {
-		return
-	}
-
-	d.addEntry(operation, "", subject)
-	entry := d.Also[len(d.Also)-1]
-	entry.KeyVersion, entry.MACs, entry.Detail = 0, 0, strings.Join(ids, " ")
 }

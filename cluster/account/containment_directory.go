@@ -1,26 +1,31 @@
 package account
 
-import (
-	"strconv"
-	"strings"
-)
+import "strings"
 
-// ReportDirectory passes on what a connector has read in the directory about the account's user. It only takes access
-// away, so it needs no proof.
-type ReportDirectory struct {
-	Disabled        bool `cbor:"1,keyasint,omitempty"` // or past their end date
-	PasswordChanged Time `cbor:"2,keyasint,omitempty"` // by the directory's clock; 0: not known
-}
+func (q *ReportDirectory) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if policy.Level < LevelContainment {
+		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
+	}
 
-func (*ReportDirectory) operationName() string { return "report-directory" }
+	next := nextState(prev, cmd)
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done})
 
-func (q *ReportDirectory) validate(v *validation) {
-	v.check(q.PasswordChanged >= 0 && q.PasswordChanged <= MaxTime, "password change", "its time is out of bounds")
-}
+	var news []string
+	if q.Disabled {
+		news, next.Risk.SeenDisabled = append(news, "user disabled"), next.Time
+		decision.revokeAccess(policy, cmd, prev, eventDisabledUser, "")
+	}
+	if q.isAwaitedOldPassword(next) {
+		news, next.Risk.AwaitsPasswordDate = append(news, "same password as before the restore"), false
+	}
+	if q.isNewPassword(next, next.Time) {
+		news = append(news, "password changed")
+		event := next.settlePasswordChange(policy, q.PasswordChanged, eventDirectoryPasswordChange)
+		decision.revokeAccess(policy, cmd, prev, event, "")
+	}
 
-func (q *ReportDirectory) fingerprint() (kind uint8, about uint64) {
-	changed := strconv.FormatInt(int64(q.PasswordChanged), 10)
-	return requestReportDirectory, digest(strconv.FormatBool(q.Disabled), changed)
+	decision.Entry.Detail = strings.Join(news, ", ")
+	return decision
 }
 
 // HasNews reports whether the command could change the account. A node proposes it only then. Otherwise, a leaver's
@@ -46,28 +51,57 @@ func (q *ReportDirectory) isAwaitedOldPassword(state *State) bool {
 	return state.Risk.AwaitsPasswordDate && q.PasswordChanged != 0 && q.PasswordChanged <= state.Risk.Settled
 }
 
-func (q *ReportDirectory) decide(policy Policy, prev *State, cmd *Command) Decision {
-	if policy.Level < LevelContainment {
-		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
+// sharesSuspension reports whether the command involves the directory's suspension: it comes from the directory, or is
+// about a whole account that the directory has suspended.
+func (q *Suspend) sharesSuspension(prev *State) bool {
+	return q.Directory || q.Credential == "" && prev.Person.Suspension.Since != 0
+}
+
+// decideShared sets or lifts one of an account's two suspensions: the manual one or the directory's. The account is
+// suspended while either is set.
+func (q *Suspend) decideShared(policy Policy, prev *State, cmd *Command) Decision {
+	if policy.Level < levelPeople || prev.Person.ID == "" {
+		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: RefusedByPolicy})
 	}
 
 	next := nextState(prev, cmd)
-	decision := saveAndRemember(next, cmd, verdict{outcome: Done})
+	was := prev.Person.Suspension
+	switch {
+	case !q.Directory:
+		next.Person.Suspension.Alone = q.Lift
+		if q.Lift && !was.Deleted {
+			next.Management.Erase = 0
+		}
+	case !q.Lift && was.Since == 0:
+		next.Person.Suspension = DirectorySuspension{Since: next.Time, Alone: prev.Suspended == 0}
+		return q.decideAlone(policy, next, cmd)
+	case q.Lift && was.Since != 0:
+		return q.liftForDirectory(policy, prev, cmd)
+	}
+	return saveAndRemember(next, cmd, verdict{outcome: Done})
+}
 
-	var news []string
-	if q.Disabled {
-		news, next.Risk.SeenDisabled = append(news, "user disabled"), next.Time
-		decision.revokeAccess(policy, cmd, prev, eventDisabledUser, "")
+// liftForDirectory lifts the suspension of a person who is back in the directory, and cancels the account's deletion if
+// the directory requested it. If no invitation is open, it resets the count of invitation mails, so that a person
+// without a factor is invited again.
+func (q *Suspend) liftForDirectory(policy Policy, prev *State, cmd *Command) (decision Decision) {
+	next := nextState(prev, cmd)
+	was := prev.Person.Suspension
+	next.Person.Suspension = DirectorySuspension{}
+	if !next.Invitation.Open(next.Time) {
+		next.Person.Mails = InvitationMails{}
 	}
-	if q.isAwaitedOldPassword(next) {
-		news, next.Risk.AwaitsPasswordDate = append(news, "same password as before the restore"), false
-	}
-	if q.isNewPassword(next, next.Time) {
-		news = append(news, "password changed")
-		event := next.settlePasswordChange(policy, q.PasswordChanged, eventDirectoryPasswordChange)
-		decision.revokeAccess(policy, cmd, prev, event, "")
+	if was.Deleted {
+		next.Management.Erase = 0
 	}
 
-	decision.Entry.Detail = strings.Join(news, ", ")
+	if was.Alone {
+		decision = q.decideAlone(policy, next, cmd)
+	} else {
+		decision = saveAndRemember(next, cmd, verdict{outcome: Done})
+	}
+	if was.Deleted {
+		decision.cancelRemoval(cmd, "by the directory")
+	}
 	return decision
 }

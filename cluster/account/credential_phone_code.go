@@ -1,24 +1,6 @@
 package account
 
-import (
-	"slices"
-
-	"strongroom.internal/hsm/message"
-)
-
-// SendPhone sends a code to a pending phone.
-type SendPhone struct {
-	Phone string `cbor:"1,keyasint"`
-	Voice bool   `cbor:"2,keyasint,omitempty"`
-}
-
-func (*SendPhone) operationName() string { return "send-phone-code" }
-
-func (q *SendPhone) validate(v *validation) { v.checkText("phone", q.Phone, 1, MaxID) }
-
-func (q *SendPhone) fingerprint() (kind uint8, about uint64) {
-	return requestSendPhone, digest(q.Phone)
-}
+import "slices"
 
 func (q *SendPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
@@ -72,35 +54,6 @@ func (s *State) LivePhoneCode(policy Policy, id string, now Time) uint32 {
 	}
 	return phone.Code
 }
-
-// VerifyPhone is one attempt with the code that was sent to a pending phone. It is charged like any other attempt.
-type VerifyPhone struct {
-	Phone     string `cbor:"1,keyasint"`
-	Code      uint32 `cbor:"2,keyasint"` // the Phone.Code that was evaluated
-	Evaluated bool   `cbor:"3,keyasint"`
-	Matched   bool   `cbor:"4,keyasint,omitempty"`
-	MACs      uint32 `cbor:"5,keyasint"`
-	// Protect turns protection on in the same step. If that isn't possible, the phone isn't verified either.
-	Protect *Protect `cbor:"6,keyasint,omitempty"`
-}
-
-func (*VerifyPhone) operationName() string { return "verify-phone" }
-
-func (q *VerifyPhone) validate(v *validation) {
-	v.checkText("phone", q.Phone, 1, MaxID)
-	if q.Protect != nil {
-		q.Protect.validate(v)
-	}
-}
-
-func (q *VerifyPhone) fingerprint() (kind uint8, about uint64) {
-	if q.Protect != nil {
-		return requestVerifyPhone, digest(q.Phone, message.Uint64(q.Protect.digest()))
-	}
-	return requestVerifyPhone, digest(q.Phone)
-}
-
-func (q *VerifyPhone) macCount() uint32 { return q.MACs }
 
 // decide marks the phone as verified if the code is right. That doesn't reset the failed attempts: the code only proves
 // that somebody has this phone, and that may be the person who guesses.

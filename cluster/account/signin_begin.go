@@ -1,59 +1,13 @@
 package account
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"slices"
+	"strings"
 
 	"strongroom.internal/hsm/message"
 )
-
-// Begin begins a sign-in. The node says what it knows of the new device and its place. An unknown name gets a
-// placeholder record, so that it answers as an account does: see SIGNINS.md.
-type Begin struct {
-	SignIn  string    `cbor:"1,keyasint"`
-	Nonce   []byte    `cbor:"2,keyasint"` // 16 random bytes
-	Purpose Purpose   `cbor:"3,keyasint"`
-	Own     string    `cbor:"4,keyasint,omitempty"` // as in SignIn
-	Device  NewDevice `cbor:"5,keyasint,omitzero"`
-	Place   Place     `cbor:"6,keyasint,omitzero"`
-	// Passkey asks for a challenge. It is ignored if the tenant has no passkeys.
-	Passkey *ChallengeRequest `cbor:"7,keyasint,omitempty"`
-	Service string            `cbor:"8,keyasint,omitempty"` // as in SignIn
-	Session *NewSession       `cbor:"100,keyasint,omitempty"`
-}
-
-func (*Begin) operationName() string { return "begin-sign-in" }
-
-func (q *Begin) validate(v *validation) {
-	signIn := SignIn{
-		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device,
-		Place: q.Place, Service: q.Service,
-	}
-	signIn.validate(v)
-	q.Session.validate(v)
-	v.check(q.Session == nil || q.Purpose == ForBrowser || q.Purpose == ForChange, "session",
-		"needs the purpose browser or change")
-	if q.Passkey != nil {
-		q.Passkey.validate(v, q.Purpose)
-	}
-}
-
-func (q *Begin) fingerprint() (kind uint8, about uint64) {
-	device := &q.Device
-	about = digest(q.Purpose.String(), q.Own, device.Kind, device.Name, device.Model,
-		device.Platform, device.SystemVersion)
-	if request := q.Passkey; request != nil {
-		about = digest(message.Uint64(about), string(request.Random), request.Action, request.Subject)
-		if request.Origin != "" {
-			about = digest(message.Uint64(about), "origin", request.Origin)
-		}
-	}
-	if q.Service != "" {
-		about = digest(message.Uint64(about), q.Service)
-	}
-	return requestBegin, q.Session.addToFingerprint(about)
-}
-
-func (*Begin) decidesAnyName() {}
 
 func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if len(cmd.Salt) != SaltSize {
@@ -126,45 +80,133 @@ func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 	return decision
 }
 
-// endTime is when a sign-in that isn't open ended or expired.
-func (x *SignIn) endTime() Time {
-	if x.End == InvalidEnd {
-		return x.Expires
+// devicesToAsk lists the trusted devices that may be prompted to approve a new sign-in. It omits web apps if the policy
+// refuses them.
+func (s *State) devicesToAsk(policy Policy, signIn *SignIn) []string {
+	return copyWithout(s.devicesToNotify(signIn), func(id string) bool { return policy.refusesWebApp(s.Find(id)) })
+}
+
+// recordPromptIfAllowed applies the rate limit for approval prompts to a new sign-in. It records the prompt and returns
+// true, or returns false if the devices must not be prompted. Password resets may use only a part of the limit, because
+// anybody can begin one without a password. s is the new state.
+func (s *State) recordPromptIfAllowed(signIn *SignIn) bool {
+	recent := copyWithout(s.Channels.Unanswered, func(p Prompt) bool { return s.Time-p.Time >= PromptsWithin })
+	resets := copyWithout(recent, func(p Prompt) bool { return !p.IsReset })
+	isReset := signIn.Purpose == ForPasswordReset
+	if len(recent) >= MaxPrompts || isReset && len(resets) >= MaxResets {
+		return false
 	}
-	return x.Ended
+	s.Channels.Unanswered = append(slices.Clip(recent), Prompt{SignIn: signIn.ID, Time: s.Time, IsReset: isReset})
+	return true
 }
 
-// hasTooManyDenials reports that so many sign-ins were denied recently that the devices get no more prompts. That defends
-// against MFA fatigue. Codes from a device's settings and from phones still work.
-func (s *State) hasTooManyDenials(now Time) bool {
-	denied := s.Channels.Denied
-	return len(denied) == QuietAfter && now-denied[0] < QuietFor
+// newChallenge creates the WebAuthn challenge of a new sign-in. A node can't make a challenge repeat in order to replay
+// a recorded signature: the counter rises here, and a restore that sets it back begins a new epoch. s is the new state.
+func (s *State) newChallenge(cmd *Command, begin *Begin) *Challenge {
+	s.Passkeys.Challenges++
+	serial := saltedHash(s.Salt, message.New("strongroom/passkey-serial/v1", message.Uint32(s.Epoch), message.Uint64(s.Passkeys.Challenges)))
+	challenge := &Challenge{
+		Serial: serial, Sum: begin.ChallengeOf(cmd.Tenant, cmd.Account, serial), Action: begin.Passkey.Action,
+		Origin: begin.Passkey.Origin,
+	}
+	if challenge.Action != "" {
+		challenge.Change = hashChange(challenge.Action, begin.Passkey.Subject)
+	}
+	return challenge
 }
 
-// devicesToNotify lists the devices that may decide a sign-in. For the zero SignIn it lists all devices, the suspended ones
-// too.
-func (s *State) devicesToNotify(signIn *SignIn) (ids []string) {
-	for i := range s.Credentials {
-		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own &&
-			(signIn.ID == "" || !s.isBarred(credential.ID)) {
-			ids = append(ids, credential.ID)
+// ChallengeOf computes the WebAuthn challenge that a passkey signs in this sign-in. Package wire has the same function
+// for front-ends, and a golden file that tests both functions.
+func (q *Begin) ChallengeOf(tenant, account, serial string) []byte {
+	request := q.Passkey
+	signed := message.New("strongroom/passkey-challenge/v1", tenant, account, q.SignIn,
+		strings.ReplaceAll(q.Purpose.String(), "-", "_"), request.Action, request.Subject,
+		string(request.Random), serial)
+	if request.Origin != "" {
+		signed = append(signed, message.New(request.Origin)...)
+	}
+	sum := sha256.Sum256(append(signed, q.Session.encodeForChallenge()...))
+	return sum[:]
+}
+
+// makeRoomForSignIn frees a slot for a new sign-in. It drops the sign-ins that ended long ago. If that isn't enough, it
+// drops the one that ended first, or else an open one, which it returns. ok is false if the feature level doesn't allow
+// evicting an open one. Password resets have MaxResets slots of their own, and never take those of others. s is the new
+// state.
+func (s *State) makeRoomForSignIn(policy Policy, purpose Purpose) (displaced *SignIn, ok bool) {
+	kept := slices.DeleteFunc(slices.Clone(s.SignIns), func(x SignIn) bool { return s.Time-x.Expires >= KeepSignIns })
+	isReset, places := purpose == ForPasswordReset, MaxSignIns
+	if isReset {
+		places = MaxResets
+	}
+	var rivals []SignIn
+	for _, signIn := range kept {
+		if (signIn.Purpose == ForPasswordReset) == isReset {
+			rivals = append(rivals, signIn)
 		}
 	}
-	return ids
+
+	if len(rivals) < places {
+		s.SignIns = kept
+		return nil, true
+	}
+
+	if policy.Level >= levelSignInsMakeRoom {
+		rivals = withoutNewestProofs(rivals, min(maxKeptProofs, places-1), s.Time-policy.maxProofAge())
+	}
+	leaving := earliestEndedSignIn(rivals, s.Time)
+	if leaving == nil {
+		displaced = s.chooseSignInToDisplace(policy, purpose, rivals)
+		leaving = displaced
+	}
+
+	if leaving == nil {
+		return nil, false
+	}
+	s.SignIns = slices.DeleteFunc(kept, func(x SignIn) bool { return x.ID == leaving.ID })
+	return displaced, true
 }
 
-// Cancel ends an open sign-in that was abandoned.
-type Cancel struct {
-	SignIn string `cbor:"1,keyasint"`
+// withoutNewestProofs returns the candidates for eviction: list without the count sign-ins that were verified last, of
+// those verified after the given time. Otherwise, if the rest are abandoned sign-ins, a new one would evict the step-up
+// that the owner has just made.
+func withoutNewestProofs(list []SignIn, count int, after Time) []SignIn {
+	proofs := copyWithout(list, func(x SignIn) bool { return x.End != Verified || x.Ended <= after })
+	slices.SortStableFunc(proofs, func(x, y SignIn) int { return cmp.Compare(x.Ended, y.Ended) })
+	newest := proofs[max(0, len(proofs)-count):]
+	return copyWithout(list, func(signIn SignIn) bool {
+		return slices.ContainsFunc(newest, func(proof SignIn) bool { return proof.ID == signIn.ID })
+	})
 }
 
-func (*Cancel) operationName() string { return "cancel-sign-in" }
+// earliestEndedSignIn returns the sign-in that ended or expired first, or nil if all are open.
+func earliestEndedSignIn(list []SignIn, now Time) (first *SignIn) {
+	for i := range list {
+		if signIn := &list[i]; !signIn.Open(now) && (first == nil || signIn.endTime() < first.endTime()) {
+			first = signIn
+		}
+	}
+	return first
+}
 
-func (q *Cancel) validate(v *validation) { v.checkText("sign-in", q.SignIn, 1, MaxID) }
-
-func (q *Cancel) fingerprint() (kind uint8, about uint64) { return requestCancel, digest(q.SignIn) }
-
-func (*Cancel) decidesAnyName() {}
+// chooseSignInToDisplace returns the open sign-in to evict for a new one, or nil if none may be evicted. It picks the
+// oldest of the purpose that has the most, so that abandoned prompts in a browser don't end a sign-in to a VPN.
+func (s *State) chooseSignInToDisplace(policy Policy, purpose Purpose, open []SignIn) *SignIn {
+	if policy.Level < levelSignInsMakeRoom {
+		i := slices.IndexFunc(open, func(x SignIn) bool { return x.Purpose == ForLegacy })
+		if policy.Level < levelLegacySignInsMakeRoom || purpose != ForLegacy || i < 0 ||
+			len(s.devicesToNotify(&SignIn{})) > 0 {
+			return nil
+		}
+		return &open[i]
+	}
+	var places [len(purposeNames)]int
+	for _, signIn := range open {
+		places[signIn.Purpose]++
+	}
+	most := slices.Max(places[:])
+	return &open[slices.IndexFunc(open, func(x SignIn) bool { return places[x.Purpose] == most })]
+}
 
 func (q *Cancel) decide(_ Policy, prev *State, cmd *Command) Decision {
 	result := verdict{outcome: NotFound, subject: q.SignIn}
@@ -191,72 +233,4 @@ func (q *Cancel) decide(_ Policy, prev *State, cmd *Command) Decision {
 		decision.addNotices(cmd, notice)
 	}
 	return decision
-}
-
-// Options says where a person can get a code for a sign-in: from a trusted device, or on which phones.
-type Options struct {
-	Devices bool // a trusted device can allow it, or show a code in its settings; an authenticator is none
-	Phones  []PhoneOption
-	// Unreachable says that all these devices are web apps without push. They show a sign-in only when somebody opens them.
-	Unreachable bool
-}
-
-// PhoneOption is a phone as shown to somebody who hasn't proved yet who they are.
-type PhoneOption struct {
-	ID     string
-	Masked string
-}
-
-// Options returns the devices and phones from which the person can get a code for the sign-in. To prevent user
-// enumeration, a name without an account gets decoys: a device and one phone, always the same one, unless PretendsApp
-// is true. A suspended account gets the same answer as if it weren't suspended.
-func (s *State) Options(policy Policy, signIn *SignIn) Options {
-	options := s.listOptionsWithoutRules(policy, signIn)
-	if signIn.Limits.Refused.has(methodOTP) {
-		options.Devices, options.Unreachable = false, false
-	}
-	if signIn.Limits.Refused.has(methodPhone) {
-		options.Phones = nil
-	}
-	return options
-}
-
-func (s *State) listOptionsWithoutRules(policy Policy, signIn *SignIn) Options {
-	if policy.refusesCodesIn(signIn) {
-		return Options{}
-	}
-	if s.Phantom && !s.PretendsApp(policy) {
-		id, masked := s.phantomPhone()
-		return Options{Devices: true, Phones: []PhoneOption{{id, masked}}}
-	}
-
-	var options Options
-	if s.Passkeys.Only {
-		return options
-	}
-
-	canRing := false
-	for i := range s.Credentials {
-		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own &&
-			policy.ShowsCodes(credential) && s.SuspendedAt(credential.ID) == 0 {
-			options.Devices, canRing = true, canRing || credential.canRing()
-		}
-	}
-
-	options.Unreachable = options.Devices && !canRing
-	for i := range s.Phones {
-		if phone := &s.Phones[i]; phone.Verified != 0 && s.SuspendedAt(phone.ID) == 0 {
-			options.Phones = append(options.Phones, PhoneOption{phone.ID, phone.Masked()})
-		}
-	}
-	return options
-}
-
-// PretendsApp reports whether a name without an account imitates an account that has only an authenticator app or
-// passkeys. Half of such names do, in a tenant that can have those accounts. So neither of the two usual answers
-// reveals that an account exists.
-func (s *State) PretendsApp(policy Policy) bool {
-	return s.Phantom && (policy.AllowReveal || policy.AllowImport || policy.PasskeyRPID != "") &&
-		!policy.BornProtected &&
-		digest("strongroom/phantom-app/v1", string(s.Salt))&1 == 1
 }

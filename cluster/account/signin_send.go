@@ -1,25 +1,5 @@
 package account
 
-// Send sends a code for a sign-in to a phone. The code is computed when it is delivered.
-type Send struct {
-	SignIn string `cbor:"1,keyasint"`
-	Phone  string `cbor:"2,keyasint"`
-	Voice  bool   `cbor:"3,keyasint,omitempty"`
-}
-
-func (*Send) operationName() string { return "send-code" }
-
-func (q *Send) validate(v *validation) {
-	v.checkText("sign-in", q.SignIn, 1, MaxID)
-	v.checkText("phone", q.Phone, 1, MaxID)
-}
-
-func (q *Send) fingerprint() (kind uint8, about uint64) {
-	return requestSend, digest(q.SignIn, q.Phone)
-}
-
-func (*Send) decidesAnyName() {}
-
 func (q *Send) decide(policy Policy, prev *State, cmd *Command) Decision {
 	result := verdict{outcome: NotFound, subject: q.SignIn}
 	i := prev.signInIndex(q.SignIn)

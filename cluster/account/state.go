@@ -1,9 +1,11 @@
 package account
 
-import "errors"
+import (
+	"errors"
+	"fmt"
 
-// stateVersion is the version of State's encoding. A node stops at any other version.
-const stateVersion = 1
+	"github.com/fxamacker/cbor/v2"
+)
 
 // State is everything that is stored of one account. [EncodeState] encodes it as core deterministic CBOR (RFC 8949,
 // Section 4.2), and [DecodeState] reads it. A state never changes: transitions make a new one.
@@ -72,6 +74,9 @@ type State struct {
 	Sessions Sessions `cbor:"-"`
 }
 
+// stateVersion is the version of State's encoding. A node stops at any other version.
+const stateVersion = 1
+
 // validate checks the invariants of a state, on which the transitions rely.
 func (s *State) validate() error {
 	v := &validation{}
@@ -138,4 +143,54 @@ func (s *State) validate() error {
 	v.check(s.Removable >= 0 && s.Removable <= MaxTime+MaxRecovery && !(s.Phantom && s.Removable > 0),
 		"removal", "its time is out of bounds")
 	return errors.Join(v.errs...)
+}
+
+// EncodeState returns the canonical CBOR encoding of a state that came from Apply or DecodeState.
+func EncodeState(state *State) []byte {
+	return must(encoder.Marshal(state))
+}
+
+// DecodeState decodes and validates a state of the current version, and returns ErrState for anything else. It accepts
+// non-canonical encodings, because detecting them would double the cost of a read, and only this program writes states.
+func DecodeState(raw []byte) (*State, error) {
+	state := &State{}
+	if len(raw) > MaxState {
+		return nil, fmt.Errorf("%w: %d bytes are too many", ErrState, len(raw))
+	}
+	if err := decoder.Unmarshal(raw, state); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrState, err)
+	}
+	if state.Version != stateVersion {
+		return nil, fmt.Errorf("%w: version %d is not known", ErrState, state.Version)
+	}
+	if err := state.validate(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrState, err)
+	}
+	return state, nil
+}
+
+// Errors of the decoders. Each means that this node must stop: the data is damaged, or of another release.
+var (
+	ErrState   = errors.New("not a valid account state")
+	ErrCommand = errors.New("not a valid account command")
+)
+
+var (
+	encoder = must(cbor.CoreDetEncOptions().EncMode())
+	decoder = must(cbor.DecOptions{
+		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
+		IndefLength:       cbor.IndefLengthForbidden,
+		TagsMd:            cbor.TagsForbidden,
+		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
+		MaxNestedLevels:   8,
+		MaxArrayElements:  MaxMatches,
+		MaxMapPairs:       64,
+	}.DecMode())
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
 }

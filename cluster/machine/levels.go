@@ -13,7 +13,7 @@ import (
 //
 //	1  the first command with Command.Strict was decided
 //	2  the state names the release that it needs, and nodes can move. Many rules are stricter: the constants below and those
-//	   in levels.go of package account name them
+//	   in base_levels.go of package account name them
 //	3  the safe signs the whole record of a seed that it has sealed again, and says which seeds are damaged.
 //	   Operators can give these up
 //	4  suspensions, backup codes, managed tenants, folded names and passkeys. An unused seed is no factor, and a wrong code

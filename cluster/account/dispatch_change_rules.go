@@ -1,0 +1,105 @@
+package account
+
+import "slices"
+
+// With Policy.EnforceStepUps, the cluster applies the rules for changes that are otherwise left to front-ends. A stolen
+// session or a temporary pass then takes no factor away and opens no new way in. A request that shuts an intruder out
+// needs no step-up: a report of a loss or of a plain password change, a suspension, a veto, a device's sign-out, and
+// the removal of a browser or an app password. Acts of officers, invitations and recoveries aren't affected either.
+
+// decideUnderChangeRules decides a command about an existing account whose tenant has EnforceStepUps.
+func (s *State) decideUnderChangeRules(policy Policy, cmd *Command) Decision {
+	switch {
+	case s.isForbiddenToPass(cmd), s.isGuardedChange(policy, cmd) && !s.hasStepUpFor(policy, cmd):
+		return s.refuseChange(policy, cmd, StepUp)
+	case s.removesLastWorkingFactor(policy, cmd):
+		return s.refuseChange(policy, cmd, LastFactor)
+	case s.losesRequiredPasskey(policy, cmd) && !s.hasStepUpFor(policy, cmd):
+		// If the passkey were removed, a phished code could add a "first" one.
+		theft := Suspend{Credentials: []string{cmd.Lose.Device}, Stolen: true}
+		return theft.decide(policy, s, cmd)
+	}
+	return cmd.kind().decide(policy, s, cmd)
+}
+
+func (s *State) refuseChange(policy Policy, cmd *Command, outcome Outcome) Decision {
+	if cmd.hasComparedCode() {
+		return refuseIgnoringProof(policy, s, cmd, outcome)
+	}
+	refused := verdict{outcome: outcome, subject: cmd.findRemovedCredential(), macs: cmd.macCount()}
+	return saveAndRemember(nextState(s, cmd), cmd, refused)
+}
+
+// isGuardedChange reports whether EnforceStepUps demands a step-up for the command. Additions have their own rule, in
+// lacksProofToAdd, so they are listed only where a passkey must be the proof.
+func (s *State) isGuardedChange(policy Policy, cmd *Command) bool {
+	switch {
+	case cmd.findRemovedCredential() != "":
+		return s.isFactor(cmd.findRemovedCredential())
+	case cmd.Suspend != nil:
+		return cmd.Suspend.resumesCredential(s) && s.HadFactor(policy, cmd.Time)
+	case cmd.CreateAppPassword != nil:
+		return policy.AllowAppPasswords && s.HadFactor(policy, cmd.Time)
+	case cmd.ChangePassword != nil:
+		return cmd.ChangePassword.Security && !cmd.ChangePassword.FollowsReset && s.hasFactor()
+	case !s.requiresPasskeyStepUp(policy):
+		return false
+	case cmd.MakeBackupCodes != nil, cmd.DismissWarnings != nil:
+		return true
+	case cmd.Delete != nil: // without a sign-in, the deletion waits
+		return s.SignIn(cmd.Delete.SignIn) != nil
+	}
+	return cmd.addsFactorWithoutInvitation() && !policy.OpenEnrolment
+}
+
+// losesRequiredPasskey reports whether the command reports the loss of a passkey that the policy requires. A keys-only
+// account has its own rule for that.
+func (s *State) losesRequiredPasskey(policy Policy, cmd *Command) bool {
+	if cmd.Lose == nil || s.Passkeys.Only || !s.requiresPasskeyStepUp(policy) {
+		return false
+	}
+	passkey := s.Passkey(cmd.Lose.Device)
+	return passkey != nil && policy.Takes(passkey)
+}
+
+// isForbiddenToPass reports whether the command names a sign-in with the temporary pass as its step-up, and does more
+// than a pass allows. Otherwise, anybody who has tricked the help desk could suspend the owner's factors.
+func (s *State) isForbiddenToPass(cmd *Command) bool {
+	signInID := cmd.FindStepUp()
+	if cmd.Suspend != nil {
+		signInID = cmd.Suspend.SignIn
+	}
+
+	switch {
+	case !s.IsSignInByPass(signInID) || !s.hasFactor():
+		return false
+	case cmd.Suspend != nil:
+		return cmd.Suspend.Lift || !slices.Equal(cmd.Suspend.listCredentials(), []string{PassID})
+	case cmd.Remove != nil:
+		return cmd.Remove.Credential != PassID
+	case cmd.ChangePassword != nil:
+		return cmd.ChangePassword.Security && !cmd.ChangePassword.FollowsReset
+	}
+	return !cmd.addsWithoutOwnersProof()
+}
+
+// removesLastWorkingFactor reports whether the command removes a factor, and leaves none that works. Backup codes run
+// out, so they don't replace a factor that works. But they let the owner clear away one that doesn't.
+func (s *State) removesLastWorkingFactor(policy Policy, cmd *Command) bool {
+	removed := cmd.findRemovedCredential()
+	if !s.isFactor(removed) || s.Enrolment.Mode == TwoStep {
+		return false
+	}
+
+	areCodesEnough := !s.isWorkingFactor(policy, removed)
+	return !slices.ContainsFunc(s.listAdditions(), func(other addition) bool {
+		isReplacement := other.id != removed && (other.id != BackupCodesID || areCodesEnough)
+		return isReplacement && s.isWorkingFactor(policy, other.id)
+	})
+}
+
+// resumesCredential reports whether the command lifts the suspension of at least one credential.
+func (q *Suspend) resumesCredential(state *State) bool {
+	isSuspended := func(id string) bool { return state.SuspendedAt(id) != 0 }
+	return q.Lift && slices.ContainsFunc(q.listCredentials(), isSuspended)
+}

@@ -1,0 +1,85 @@
+package account
+
+import (
+	"crypto/ed25519"
+	"slices"
+)
+
+// lacksProofToAdd reports whether a change must be refused for lack of a recent second-factor proof. It applies to
+// adding a credential, and to adding or removing a phone. Without this rule, anyone with a front-end's certificate
+// could add a device and then allow any sign-in with it, or add a phone whose codes let them add a device.
+//
+// An account without a factor may add its first one without a proof. The exception is the waiting period after its last
+// factor was removed: see startWaitIfNoFactor. A phone that was verified recently counts as a proof, as it does for
+// turning two-factor protection on, so that people can set up a phone and then a device. No key signs such a proof, so
+// it doesn't count if Policy.SignedStepUps is set.
+func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bool {
+	if covered := s.hasPasskeyApproval(policy, cmd, signInID); covered || s.Passkeys.Only {
+		return !covered
+	}
+	at, within := committedTime(s, cmd), policy.maxProofAge()
+	owned := s.Enrolment.Mode == TwoFactor || s.Enrolment.Mode == TwoStep ||
+		slices.ContainsFunc(s.Credentials, func(k Credential) bool { return k.Kind == Device })
+	if !owned && cmd.Strict {
+		owned = (s.hasFactor() || at < s.Removable) && (policy.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
+	}
+	return (owned || s.needsOfficerReset(policy, at)) && !policy.OpenEnrolment && !s.hasFreshProof(signInID, within, at)
+}
+
+// needsStepUp reports whether a change must be refused because the policy requires a recent second-factor proof, and
+// signInID doesn't provide one. It is false for an account that has no factor.
+func (s *State) needsStepUp(policy Policy, signInID string, now Time) bool {
+	if policy.StepUpMinutes == 0 ||
+		!s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
+		return false
+	}
+	return !s.hasFreshProof(signInID, Time(policy.StepUpMinutes)*60*1000, now)
+}
+
+// requiresPasskeyStepUp reports whether the policy requires passkeys, and the account has one. A suspended one counts.
+// Otherwise, anybody who can suspend it could make codes work again.
+func (s *State) requiresPasskeyStepUp(policy Policy) bool {
+	isAllowed := func(passkey Passkey) bool { return policy.Takes(&passkey) }
+	return policy.PasskeyRequired && s.Enrolment.Mode != TwoStep && slices.ContainsFunc(s.Passkeys.List, isAllowed)
+}
+
+// isStepUpBorrowed reports whether a command cites, as its step-up, a verified sign-in that the sender isn't entitled
+// to use for it. Each client of the tenant can read the ids of sign-ins, and could otherwise add a factor whenever the
+// owner signs in at the portal, or at a VPN.
+func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
+	switch stepUp := s.SignIn(cmd.FindStepUp()); {
+	case policy.Level < levelSessions || stepUp == nil || stepUp.End != Verified:
+		return false
+	case cmd.Suspend != nil && !policy.enforcesStepUps(): // it needs no step-up then
+		return false
+	case stepUp.Session != nil:
+		return !ed25519.Verify(stepUp.Session.Key, StepUpMessage(stepUp.ID), cmd.StepUpSignature)
+	case policy.SignedStepUps && cmd.ResetPassword == nil:
+		// that takes only a sign-in of its own purpose, which has no key
+		return stepUp.Purpose == ForLegacy || !s.hasPasskeyApproval(policy, cmd, stepUp.ID)
+	default:
+		return stepUp.Purpose == ForLegacy
+	}
+}
+
+// mustWaitToRemove reports whether the removal of the account, or of its last factor, has to be delayed: nobody has
+// proved to be the owner, and the waiting period isn't over. An account whose last factor is gone has to wait too.
+// Otherwise, removing the factor first would bypass the wait.
+func (s *State) mustWaitToRemove(policy Policy, cmd *Command, signInID string) bool {
+	at := committedTime(s, cmd)
+	return (cmd.Strict && !policy.OpenEnrolment || s.Passkeys.Only) &&
+		(s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
+		!s.hasFreshProofForChange(policy, signInID, at) && !s.hasPasskeyApproval(policy, cmd, signInID)
+}
+
+// isRemovalWaitOver reports whether the account can be removed without a proof now. That lasts for RemovalOpen; after it, the
+// next request begins another wait.
+func (s *State) isRemovalWaitOver(now Time) bool {
+	return s.Removable != 0 && now >= s.Removable && now < s.Removable+RemovalOpen
+}
+
+// isTooLateToConfirm reports whether the time to confirm a pending phone is over. That time is as long as the proof for
+// adding it is valid. Without this limit, somebody could add a number today, and let themselves in with it next year.
+func (p Policy) isTooLateToConfirm(cmd *Command, added, now Time) bool {
+	return cmd.Strict && now-added >= p.maxProofAge()
+}
