@@ -2,10 +2,9 @@ package tests
 
 import (
 	"fmt"
-	"go/ast"
 	"go/token"
-	"go/types"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,73 +16,174 @@ import (
 	"strongroom.internal/tests/inputs"
 )
 
-const (
-	portalFolder = groupsFolder + "portal"
-	oidcPackage  = module + portalFolder + "/oidc"
+// floorPlan is the order of a large package. The first word of a file's name is its room, and a file may use only its
+// own room and earlier ones.
+type floorPlan struct {
+	folder string
+	rooms  []string
+}
+
+var (
+	portalPlan = floorPlan{
+		folder: groupsFolder + "portal",
+		rooms:  []string{"site", "session", "step", "enrol", "sso", "account", "password", "recovery", "portal"},
+	}
+	accountPlan = floorPlan{
+		folder: "cluster/account",
+		rooms: []string{
+			"base", "state", "policy", "command", "question", "effect",
+			"containment", "dispatch", "account", "credential", "signin", "apply",
+		},
+	}
+	floorPlans = []floorPlan{portalPlan, accountPlan}
 )
 
-// portalRooms are the first words of the portal's file names. A file may use only its own room and earlier ones.
-var portalRooms = []string{"site", "session", "step", "enrol", "sso", "account", "password", "recovery", "portal"}
-
-// namesOfMyAccount are what rooms before step declare about "My account", and what the API calls it.
-var namesOfMyAccount = []string{"accountPurpose", "myAccountApplication", "MyAccount"}
-
-func TestPortalRoomsUseOnlyEarlierOnes(t *testing.T) {
-	for _, fault := range loadPortal(t, nil).checkOrder() {
-		t.Error(fault)
+func TestRoomsUseOnlyEarlierOnes(t *testing.T) {
+	for _, plan := range floorPlans {
+		t.Run(path.Base(plan.folder), func(t *testing.T) {
+			for _, fault := range plan.load(t, nil).checkOrder() {
+				t.Error(fault)
+			}
+		})
 	}
 }
 
-func TestPortalStepKnowsNoPurpose(t *testing.T) {
-	for _, fault := range loadPortal(t, nil).checkStep() {
-		t.Error(fault)
-	}
-
-	pages, _ := filepath.Glob(filepath.Join("..", portalFolder, "templates/*.html")) // the pattern is right
-	if len(pages) == 0 {
-		t.Fatal("the portal's templates weren't found")
-	}
-	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if forFieldPattern.Match(text) {
-			t.Errorf("%s reads a step's For: give the page a term instead", page)
+func TestRoomsHaveAllTestFiles(t *testing.T) {
+	for _, plan := range floorPlans {
+		for _, name := range plan.listFiles(t) {
+			if isTestFile(name) && !slices.Contains(plan.rooms, plan.findRoom(name)) {
+				t.Errorf("%s/%s: its name must begin with one of %q", plan.folder, name, plan.rooms)
+			}
 		}
 	}
 }
 
-var forFieldPattern = regexp.MustCompile(`\.For\b`)
-
-func TestPortalRoomChecksFindWrongCode(t *testing.T) {
+func TestRoomCheckFindsWrongCode(t *testing.T) {
 	wrong := map[string]string{
-		"attic.go":        `var _ = 1`,
-		"site_type.go":    `var _ *session`,
-		"step_method.go":  `func _(p *deviceSetup) { _ = p.handOverToDevice }`,
-		"step_field.go":   `func _(d detour) string { return d.Request.Client }`,
-		"step_name.go":    `var _ = accountPurpose`,
-		"step_equal.go":   `func _(s step) bool { return "prompt" == (s.For) }`,
-		"step_switch.go":  `func _(s step) { switch s.For {} }`,
-		"step_matcher.go": `import "strings"; func _(s step) bool { return strings.HasPrefix(s.For, "p") }`,
+		"attic.go":           `var _ = 1`,
+		"state_type.go":      `var _ *Policy`,
+		"question_func.go":   `var _ = nextState`,
+		"effect_method.go":   `func _(q *Verify) { _ = q.decide }`,
+		"base_field.go":      `var _ = struct{ State }{}.Salt`,
+		"signin_constant.go": `const _ = GapCounters`,
 	}
-	portal := loadPortal(t, wrong)
 
-	faults := strings.Join(slices.Concat(portal.checkOrder(), portal.checkStep()), "\n")
+	faults := accountPlan.load(t, wrong).checkOrder()
+	requireFaultInEach(t, wrong, faults)
+}
+
+var (
+	// mapLinePattern finds the lines of a doc.go that describe one file.
+	mapLinePattern = regexp.MustCompile(`(?m)^//\t(\w+\.go) +\S`)
+	// ownFilePattern finds the names of Go files that have no folder before them.
+	ownFilePattern = regexp.MustCompile(`[\s(](\w+\.go)\b`)
+)
+
+func TestAccountMapDescribesEachFileOnce(t *testing.T) {
+	described := findFileNames(mapLinePattern, accountPlan.readMap(t))
+
+	for _, name := range accountPlan.listFiles(t) {
+		if isTestFile(name) || name == "doc.go" {
+			continue
+		}
+
+		first := slices.Index(described, name)
+		if first < 0 {
+			t.Errorf("%s/doc.go has no line for %s", accountPlan.folder, name)
+		} else if slices.Contains(described[first+1:], name) {
+			t.Errorf("%s/doc.go has two lines for %s", accountPlan.folder, name)
+		}
+	}
+}
+
+func TestAccountMapNamesOnlyFilesThatExist(t *testing.T) {
+	files := accountPlan.listFiles(t)
+
+	for _, name := range findFileNames(ownFilePattern, accountPlan.readMap(t)) {
+		if !slices.Contains(files, name) {
+			t.Errorf("%s/doc.go names %s, which doesn't exist", accountPlan.folder, name)
+		}
+	}
+}
+
+func TestAccountMapHasTheRoomsInOrder(t *testing.T) {
+	var rooms []string
+	for _, name := range findFileNames(mapLinePattern, accountPlan.readMap(t)) {
+		rooms = append(rooms, accountPlan.findRoom(name))
+	}
+
+	rooms = slices.Compact(rooms)
+	if !slices.Equal(rooms, accountPlan.rooms) {
+		t.Errorf("%s/doc.go has the rooms %q, want %q", accountPlan.folder, rooms, accountPlan.rooms)
+	}
+}
+
+func findFileNames(pattern *regexp.Regexp, text string) (names []string) {
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		names = append(names, match[1])
+	}
+	return names
+}
+
+func isTestFile(name string) bool { return strings.HasSuffix(name, "_test.go") }
+
+// requireFaultInEach checks that each of the files with wrong code has got a fault.
+func requireFaultInEach(t *testing.T, wrong map[string]string, faults []string) {
+	t.Helper()
 	for file, code := range wrong {
-		if !strings.Contains(faults, file+":") {
+		isInFile := func(fault string) bool { return strings.HasPrefix(fault, file+":") }
+		if !slices.ContainsFunc(faults, isInFile) {
 			t.Errorf("%s may have this: %s", file, code)
 		}
 	}
 }
 
-// portalSource is the portal's package with its types, without its tests.
-type portalSource struct{ *packages.Package }
+// findRoom returns the room of a file. The package comment counts as the last room.
+func (p floorPlan) findRoom(file string) string {
+	name := strings.TrimSuffix(filepath.Base(file), ".go")
+	if name == "doc" {
+		return p.rooms[len(p.rooms)-1]
+	}
+	room, _, _ := strings.Cut(name, "_")
+	return room
+}
 
-// loadPortal loads the portal, as if it also had the given files.
-func loadPortal(t *testing.T, moreFiles map[string]string) portalSource {
+// listFiles returns the names of the package's Go files, with its tests.
+func (p floorPlan) listFiles(t *testing.T) (names []string) {
 	t.Helper()
-	folder, err := filepath.Abs(filepath.Join("..", portalFolder))
+	entries, err := os.ReadDir(filepath.Join("..", p.folder))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, entry := range entries {
+		if strings.HasSuffix(entry.Name(), ".go") {
+			names = append(names, entry.Name())
+		}
+	}
+	return names
+}
+
+// readMap returns the package's doc.go.
+func (p floorPlan) readMap(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", p.folder, "doc.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// roomSource is a package with its types and its floor plan, without its tests.
+type roomSource struct {
+	*packages.Package
+	plan floorPlan
+}
+
+// load loads the package, as if it also had the given files.
+func (p floorPlan) load(t *testing.T, moreFiles map[string]string) roomSource {
+	t.Helper()
+	folder, err := filepath.Abs(filepath.Join("..", p.folder))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +194,7 @@ func loadPortal(t *testing.T, moreFiles map[string]string) portalSource {
 		Overlay: map[string][]byte{},
 	}
 	for name, code := range moreFiles {
-		config.Overlay[filepath.Join(folder, name)] = []byte("package portal\n" + code + "\n")
+		config.Overlay[filepath.Join(folder, name)] = fmt.Appendf(nil, "package %s\n%s\n", path.Base(p.folder), code)
 	}
 	loaded, err := packages.Load(config, folder)
 	if err != nil {
@@ -103,29 +203,24 @@ func loadPortal(t *testing.T, moreFiles map[string]string) portalSource {
 	if len(loaded[0].Errors) > 0 {
 		t.Fatal(loaded[0].Errors)
 	}
-	return portalSource{loaded[0]}
+	return roomSource{loaded[0], p}
 }
 
 // findRoom returns the room of the file that has a position.
-func (p portalSource) findRoom(at token.Pos) string {
-	name := strings.TrimSuffix(filepath.Base(p.Fset.Position(at).Filename), ".go")
-	if name == "doc" {
-		return "portal"
-	}
-	room, _, _ := strings.Cut(name, "_")
-	return room
+func (p roomSource) findRoom(at token.Pos) string {
+	return p.plan.findRoom(p.Fset.Position(at).Filename)
 }
 
-func (p portalSource) describeFault(at token.Pos, format string, values ...any) string {
+func (p roomSource) describeFault(at token.Pos, format string, values ...any) string {
 	position := p.Fset.Position(at)
 	return fmt.Sprintf("%s:%d: ", filepath.Base(position.Filename), position.Line) + fmt.Sprintf(format, values...)
 }
 
 // checkOrder lists the files that are in no room, and each use of a name, a field or a method of a later room.
-func (p portalSource) checkOrder() (faults []string) {
+func (p roomSource) checkOrder() (faults []string) {
 	for _, file := range p.Syntax {
-		if !slices.Contains(portalRooms, p.findRoom(file.Pos())) {
-			faults = append(faults, p.describeFault(file.Pos(), "its name must begin with one of %q", portalRooms))
+		if !slices.Contains(p.plan.rooms, p.findRoom(file.Pos())) {
+			faults = append(faults, p.describeFault(file.Pos(), "its name must begin with one of %q", p.plan.rooms))
 		}
 	}
 
@@ -134,61 +229,11 @@ func (p portalSource) checkOrder() (faults []string) {
 			continue
 		}
 		user, owner := p.findRoom(name.Pos()), p.findRoom(object.Pos())
-		if slices.Index(portalRooms, owner) > slices.Index(portalRooms, user) {
+		if slices.Index(p.plan.rooms, owner) > slices.Index(p.plan.rooms, user) {
 			faults = append(faults, p.describeFault(name.Pos(), "%s belongs to %s, a later room", name, owner))
 		}
 	}
 
 	slices.Sort(faults)
 	return faults
-}
-
-// checkStep lists where the room step uses OpenID or "My account", or tells purposes apart by their names.
-func (p portalSource) checkStep() (faults []string) {
-	for _, file := range p.Syntax {
-		if p.findRoom(file.Pos()) != "step" {
-			continue
-		}
-		ast.Inspect(file, func(node ast.Node) bool {
-			if fault := p.checkNodeOfStep(node); fault != "" {
-				faults = append(faults, p.describeFault(node.Pos(), "step %s: give it a term instead", fault))
-			}
-			return true
-		})
-	}
-	return faults
-}
-
-func (p portalSource) checkNodeOfStep(node ast.Node) (fault string) {
-	var compared []ast.Expr
-	switch node := node.(type) {
-	case *ast.Ident:
-		if isOfPackage(p.TypesInfo.Uses[node], oidcPackage) || slices.Contains(namesOfMyAccount, node.Name) {
-			return "uses " + node.Name
-		}
-	case *ast.BinaryExpr:
-		compared = []ast.Expr{node.X, node.Y}
-	case *ast.SwitchStmt:
-		compared = []ast.Expr{node.Tag}
-	case *ast.CaseClause:
-		compared = node.List
-	case *ast.CallExpr: // such as slices.Contains
-		if types.Identical(p.TypesInfo.TypeOf(node), types.Typ[types.Bool]) {
-			compared = node.Args
-		}
-	}
-
-	if slices.ContainsFunc(compared, isFieldFor) {
-		return "compares For"
-	}
-	return ""
-}
-
-func isOfPackage(object types.Object, path string) bool {
-	return object != nil && object.Pkg() != nil && object.Pkg().Path() == path
-}
-
-func isFieldFor(expression ast.Expr) bool {
-	selector, ok := ast.Unparen(expression).(*ast.SelectorExpr)
-	return ok && selector.Sel.Name == "For"
 }

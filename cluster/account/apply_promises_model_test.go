@@ -213,8 +213,8 @@ func anonymous(d *Decision) []byte {
 }
 
 // TestPromises drives four accounts of two tenants with commands of all kinds, by all roles, on time and late, once and
-// again, evaluated by nodes that are right, slow or lie; after each it asks whether every promise of promises_list_test.go
-// still holds. A kind of command without a generator fails: add one to generators.
+// again, evaluated by nodes that are right, slow or lie; after each it asks whether every promise of
+// apply_promises_list_test.go still holds. A kind of command without a generator fails: add one to generators.
 func TestPromises(t *testing.T) {
 	var drawn []string // each kind as often as it is to be drawn
 	for _, kind := range commandKindNames {
@@ -222,7 +222,7 @@ func TestPromises(t *testing.T) {
 			continue
 		}
 		if generators[kind] == nil {
-			t.Errorf("Command.%s has no generator: add one to generators in promises_kinds_test.go", kind)
+			t.Errorf("Command.%s has no generator: add one to generators in apply_promises_kinds_test.go", kind)
 			continue
 		}
 		often := 3

@@ -30,20 +30,20 @@ const (
 	levelPasswordChangeSuspends   = 4 // a change for security suspends the authenticators, passkeys and backup codes that aren't at hand
 	levelSuspensions              = 4
 
-	levelProofsEndForGood      = 5 // signin_proofs.go
-	levelPendingWaysEnd        = 5 // signin_pending.go
+	levelProofsEndForGood      = 5 // State.EndedProofs
+	levelPendingWaysEnd        = 5 // Decision.endPendingWaysIn
 	levelUnusedSeedsExpire     = 5
 	levelResetWarnsFormerOwner = 5 // the phones and devices that a reset removes are told of it
 	levelSignInsMakeRoom       = 5 // a new sign-in replaces an open one, whatever their purposes
 	levelNoCodesInVain         = 5 // no device is asked and no code is sent for a sign-in that takes none
-	levelPromptsAreBounded     = 5 // signin_prompts.go
+	levelPromptsAreBounded     = 5 // Channels.Unanswered
 	levelRemembersCalls        = 5 // SignIn.Called
-	levelNoticeDetails         = 5 // notice_details.go
-	levelPeople                = 5 // person.go
+	levelNoticeDetails         = 5 // apply_notices.go
+	levelPeople                = 5 // State.Person
 	levelSpentCodeCountsOnce   = 5 // also if several nodes took it for right at the same moment
 	levelFinishingCodeIsFree   = 5 // the code that has just finished a sign-in isn't charged at a second node
 
-	levelPasskeysWait          = 6 // passkey_wait.go
+	levelPasskeysWait          = 6 // Passkey.WaitsUntil
 	levelResetAwaitsOwner      = 6 // Management.AwaitsOwner
 	levelNewPasswordEndsProofs = 6
 
@@ -54,17 +54,17 @@ const (
 
 	// LevelTightenings is the feature level from which a stricter policy ends proofs: see Tightenings.
 	LevelTightenings = 6
-	// levelSessions is the feature level of the rules in session.go. From it on, a node may set NewSession and
+	// levelSessions is the feature level of the rules about sessions. From it on, a node may set NewSession and
 	// Command.StepUpSignature.
 	levelSessions = 6
 	// levelTheftReports is the feature level from which a node may set Suspend.Stolen.
 	levelTheftReports = 6
 
-	// levelWebApps is the feature level of the rules in credential_web.go. From it on, a node may set Credential.Push,
+	// levelWebApps is the feature level of the rules about web apps. From it on, a node may set Credential.Push,
 	// Credential.Locked, UpdateDevice.Push, UpdateDevice.ClearPush and WebPolicy.
 	levelWebApps = 5
 
-	// LevelHelpDesk is the feature level of the rules in managed_pass.go and managed_reopening.go. From it on, a node
+	// LevelHelpDesk is the feature level of IssuePass, InviteToAdd and Resume. From it on, a node
 	// may set Suspend.Credentials, Command.Claims and ManagedPolicy.OfficerOrigins.
 	LevelHelpDesk = 5
 )

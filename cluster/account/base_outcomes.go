@@ -16,7 +16,7 @@ const (
 	Exists
 	NotFound
 	RefusedByPolicy
-	TooMany  // a limit in limits.go is reached
+	TooMany  // a limit in base_limits.go is reached
 	Conflict // the request id was used for something else, or the credential's id is taken
 
 	Ended        // the sign-in, or the code that was sent, is over

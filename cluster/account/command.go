@@ -22,8 +22,8 @@ type Command struct {
 	// FingerprintKey is the Policy.FingerprintKey that the node knew before it read the account: see TypedKey.
 	FingerprintKey uint32 `cbor:"16,keyasint,omitempty"`
 	// Strict switches on two rules: every factor guards the account, and the removal of a factor may have to wait (see
-	// account_removal.go). It has nothing to do with decoding. It is false in commands of releases in which only devices and
-	// protection guarded the account, and only against additions.
+	// effect_waits.go). It has nothing to do with decoding. It is false in commands of releases in which only devices
+	// and protection guarded the account, and only against additions.
 	Strict bool `cbor:"57,keyasint,omitempty"`
 	// Throttled is the time until which the node's module refuses to compare codes for the account, after too many
 	// wrong ones. Only from feature level 4 on.

@@ -15,13 +15,13 @@ type Policy struct {
 	// TellSpent lets front-ends see Spent and Expired instead of Wrong. The node applies it; no transition reads it.
 	TellSpent bool `cbor:"3,keyasint,omitempty" json:"tell_spent"`
 	// MaxCredentials is how many credentials an account may have; 0: DefaultCredentials. At most MaxCredentials of
-	// limits.go.
+	// base_limits.go.
 	MaxCredentials uint8 `cbor:"4,keyasint,omitempty" json:"max_credentials,omitempty"`
 
 	// AllowAppPasswords lets accounts have app passwords, which open a service without a second factor. While it is
 	// off, existing ones open nothing.
 	AllowAppPasswords bool `cbor:"20,keyasint,omitempty" json:"allow_app_passwords,omitempty"`
-	// MaxAppPasswords is how many an account may have; 0: MaxAppPasswords of limits.go, which is also the maximum.
+	// MaxAppPasswords is how many an account may have; 0: MaxAppPasswords of base_limits.go, which is also the maximum.
 	MaxAppPasswords uint8 `cbor:"21,keyasint,omitempty" json:"max_app_passwords,omitempty"`
 	// AllowTwoStepImport lets two-step verification be imported from another system. Accounts keep what was imported
 	// when it is turned off.
@@ -37,7 +37,8 @@ type Policy struct {
 	// SignedStepUps accepts a sign-in as the step-up for a change only with a signature of its session's key, or a
 	// passkey's approval of that change: see isStepUpBorrowed.
 	SignedStepUps bool `cbor:"118,keyasint,omitempty" json:"signed_step_ups,omitempty"`
-	// EnforceStepUps makes the cluster apply the rules for changes in change_rules.go. It needs levelEnforcedStepUps.
+	// EnforceStepUps makes the cluster apply the rules for changes in dispatch_change_rules.go. It needs
+	// levelEnforcedStepUps.
 	EnforceStepUps bool `cbor:"119,keyasint,omitempty" json:"enforce_step_ups,omitempty"`
 	// FoldNames makes names that differ only in case or width one account. The node applies it; no transition reads it.
 	FoldNames bool           `cbor:"54,keyasint,omitempty" json:"fold_names,omitempty"`
@@ -60,7 +61,8 @@ type Policy struct {
 	// Level is the cluster's feature level, which the engine sets. Older commands are decided by the rules of their
 	// time.
 	Level uint32 `cbor:"-" json:"-"`
-	// FingerprintKey is the version of the key for the MACs of plain codes, which the engine sets. See fingerprints.go.
+	// FingerprintKey is the version of the key for the MACs of plain codes, which the engine sets.
+	// See command_fingerprints.go.
 	FingerprintKey uint32 `cbor:"-" json:"-"`
 }
 

@@ -10,7 +10,7 @@ import (
 type RecoveryPolicy struct {
 	Allow bool `cbor:"1,keyasint,omitempty" json:"allow"`
 	// WaitDays is how long a recovery waits, and FloorDays the shortest wait that evidence can lead to. 0: the defaults
-	// of limits.go.
+	// of base_limits.go.
 	WaitDays  uint8 `cbor:"2,keyasint,omitempty" json:"wait_days,omitempty"`
 	FloorDays uint8 `cbor:"3,keyasint,omitempty" json:"floor_days,omitempty"`
 	// PauseDays is how long the next recovery has to wait after the owner cancelled one. 0: the default.

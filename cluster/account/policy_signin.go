@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// SignInPolicy is the part of a tenant's policy about sign-ins and phones. Zero fields take the defaults of limits.go.
+// SignInPolicy is the part of a tenant's policy about sign-ins and phones. Zero fields take the defaults of
+// base_limits.go.
 type SignInPolicy struct {
 	SignInMinutes uint8 `cbor:"10,keyasint,omitempty" json:"sign_in_minutes,omitempty"`
 	// CodeDomain is the domain to which text messages bind their code; empty: none.

@@ -12,7 +12,7 @@ import (
 // feature level 4.
 type Passkeys struct {
 	List []Passkey `cbor:"1,keyasint,omitempty"` // in the order they were added
-	// Only says that the account is keys only: see passkey_keysonly.go. It has a passkey then.
+	// Only says that the account is keys only: see credential_passkey.go. It has a passkey then.
 	Only bool `cbor:"2,keyasint,omitempty"`
 	// Challenges counts the challenges that were ever made for the name.
 	Challenges uint64 `cbor:"3,keyasint,omitempty"`
@@ -36,7 +36,7 @@ type Passkey struct {
 	Transports Transports `cbor:"12,keyasint,omitempty"`
 
 	// WaitsUntil is the end of the period in which a new passkey only counts as a code, or 0 if it had none: see
-	// passkey_wait.go.
+	// credential_passkey.go.
 	WaitsUntil Time `cbor:"13,keyasint,omitempty"`
 	// Unverified is true if the passkey has signed without user verification (a PIN or a fingerprint), and that proof
 	// may still be valid.

@@ -34,7 +34,7 @@ func TestNumbersAreSealed(t *testing.T) {
 	}
 }
 
-// Stored numbers and the messages behind their keys never change: see credential_phone_number.go.
+// Stored numbers and the messages behind their keys never change: see state_phone_number.go.
 func TestSealedNumbersNeverChange(t *testing.T) {
 	const want = "~ZVUF6_zLlD3k7u3At4Vmvnvhv34Jmy7eur-5ThsTxiFa7vWg5ywoL11fWmc01"
 	if got := SealNumber(numberKeys, "+14155550101"); got != want {

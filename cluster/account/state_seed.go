@@ -40,8 +40,8 @@ type Credential struct {
 	// SeedMAC is the same for authenticators of this account that have the same seed. It is a MAC under the pepper;
 	// empty: the credential is a device, or was added before feature level 2.
 	SeedMAC []byte `cbor:"23,keyasint,omitempty"`
-	// Unused says that the seed was shown, and that none of its codes was right yet: see credential_unused.go. Seeds that were shown
-	// before feature level 4 can't be told from imported ones, so they are factors.
+	// Unused says that the seed was shown, and that none of its codes was right yet: see apply_unproved.go. Seeds that
+	// were shown before feature level 4 can't be told from imported ones, so they are factors.
 	Unused bool  `cbor:"24,keyasint,omitempty"`
 	Trend  Trend `cbor:"25,keyasint,omitzero"`
 	// Wide is true if a drifted credential also accepts the code for the correct time, which is outside its window: see
