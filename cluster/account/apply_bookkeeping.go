@@ -72,7 +72,7 @@ func (s *State) endUsedInvitation() {
 	if invitation.Expires == 0 {
 		return
 	}
-	if credential := s.Find(invitation.Credential); credential != nil && !credential.Unused ||
+	if credential := s.Find(invitation.Credential); credential != nil && credential.isFactor() ||
 		!invitation.Reset && s.hasFactor() {
 		*invitation = Invitation{}
 	}

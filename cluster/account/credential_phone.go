@@ -53,7 +53,7 @@ func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 		(q.Guarded || prev.Passkeys.Only) && prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		result.outcome = StepUp
 		return saveAndRemember(next, cmd, result)
-	case q.Remove && phone.Verified != 0 && prev.VerifiedPhones() == 1 &&
+	case q.Remove && phone.isFactor() && prev.VerifiedPhones() == 1 &&
 		!prev.canRemoveLastPhone(policy, cmd, q.SignIn):
 		result.outcome = LastPhone
 		return saveAndRemember(next, cmd, result)
@@ -73,7 +73,7 @@ func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next.revokeChannelCodes(PhoneChannel(phone.ID))
 
 	decision := saveAndRemember(next, cmd, result)
-	if phone.Verified != 0 {
+	if phone.isFactor() {
 		decision.addNotices(cmd, Notice{
 			Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: prev.devicesToNotify(&SignIn{}),
 		})

@@ -18,7 +18,7 @@ func (q *Remove) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	credential := prev.Credentials[i]
 	next.removeCredential(policy, i)
-	if !credential.Unused && !next.hasFactor() && prev.mustWaitToRemove(policy, cmd, q.SignIn) {
+	if credential.isFactor() && !next.hasFactor() && prev.mustWaitToRemove(policy, cmd, q.SignIn) {
 		return prev.deferRemoval(policy, cmd, verdict{key: &credential})
 	}
 

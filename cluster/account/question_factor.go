@@ -2,35 +2,47 @@ package account
 
 import "slices"
 
-// isFactor reports whether a credential is one of those that hasFactor counts, apart from two-step verification.
+// A factor is a credential that proves who owns the account. It stays one while it is suspended, or while the policy
+// refuses it: question_working.go asks about that. Browsers, app passwords and the temporary pass are never factors.
+
+// isFactor reports whether the credential with this id is a factor. It is false for the phones and the recovery key of
+// two-step verification, which count only together: see hasFactor.
 func (s *State) isFactor(id string) bool {
 	switch seed, phone := s.Find(id), s.Phone(id); {
 	case seed != nil:
-		return !seed.Unused
+		return seed.isFactor()
 	case phone != nil:
-		return phone.Verified != 0
+		return phone.isFactor()
 	case id == BackupCodesID:
-		return len(s.BackupCodes.Left) > 0
+		return s.BackupCodes.isFactor()
 	}
 	return s.Passkey(id) != nil
 }
 
+// isFactor is false for a seed that was shown, until one of its codes is right.
+func (c *Credential) isFactor() bool { return !c.Unused }
+
+// isFactor is false for a phone until the code that was sent to it is right.
+func (p *Phone) isFactor() bool { return p.Verified != 0 }
+
+// isFactor is false for backup codes that are all used.
+func (b *BackupCodes) isFactor() bool { return len(b.Left) > 0 }
+
 // hasFactor reports whether the account has something that can prove who owns it.
-func (s *State) hasFactor() bool {
-	return s.hasSeedFactor() || s.VerifiedPhones() > 0 || s.Enrolment.Mode == TwoStep || len(s.BackupCodes.Left) > 0 || len(s.Passkeys.List) > 0
+func (s *State) hasFactor() bool { return s.hasFactorBesidesTwoStep() || s.Enrolment.Mode == TwoStep }
+
+// hasFactorBesidesTwoStep is hasFactor, but doesn't count two-step verification.
+func (s *State) hasFactorBesidesTwoStep() bool {
+	hasSeed := slices.ContainsFunc(s.Credentials, func(seed Credential) bool { return seed.isFactor() })
+	return hasSeed || s.VerifiedPhones() > 0 || s.BackupCodes.isFactor() || len(s.Passkeys.List) > 0
 }
 
-// hasSeedFactor reports whether the account has a device or an authenticator that counts as a factor. A seed that was
-// shown but never confirmed with a code doesn't count.
-func (s *State) hasSeedFactor() bool {
-	return slices.ContainsFunc(s.Credentials, func(k Credential) bool { return !k.Unused })
-}
-
-// findFactorSince returns when a credential became a second factor, or 0 if it isn't one.
+// findFactorSince returns when a credential became a factor, or 0 if it never did. Unlike isFactor, it counts backup
+// codes that are all used.
 func (s *State) findFactorSince(id string) Time {
 	seed, phone, passkey := s.Find(id), s.Phone(id), s.Passkey(id)
 	switch {
-	case seed != nil && !seed.Unused:
+	case seed != nil && seed.isFactor():
 		return max(seed.Added, seed.Confirmed)
 	case phone != nil:
 		return phone.Verified
@@ -81,13 +93,13 @@ func (s *State) FactorKinds() FactorKinds {
 		return has
 	}
 	for i := range s.Credentials {
-		if credential := &s.Credentials[i]; !credential.Unused {
+		if credential := &s.Credentials[i]; credential.isFactor() {
 			has.Device = has.Device || credential.Kind == Device
 			has.Authenticator = has.Authenticator || credential.Kind == Authenticator
 		}
 	}
 	has.Phone = s.VerifiedPhones() > 0 || s.Enrolment.Mode == TwoStep
-	has.BackupCodes = len(s.BackupCodes.Left) > 0
+	has.BackupCodes = s.BackupCodes.isFactor()
 	return has
 }
 

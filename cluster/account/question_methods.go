@@ -56,7 +56,7 @@ func (s *State) workingFactors(policy Policy, signIn *SignIn) factorKinds {
 				!credential.hasExpired(signIn.Begun) && !policy.refusesWebApp(&credential)
 		}),
 		passkey:     s.UsablePasskeys(policy) > 0,
-		backupCodes: len(s.BackupCodes.Left) > 0 && s.SuspendedAt(BackupCodesID) == 0 || s.hasWorkingPass(signIn),
+		backupCodes: s.BackupCodes.isFactor() && s.SuspendedAt(BackupCodesID) == 0 || s.hasWorkingPass(signIn),
 		keysOnly:    s.Passkeys.Only,
 	}
 }

@@ -27,10 +27,9 @@ func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bo
 }
 
 // needsStepUp reports whether a change must be refused because the policy requires a recent second-factor proof, and
-// signInID doesn't provide one. It is false for an account that has no factor.
+// signInID doesn't provide one. It is false for an account that has no factor besides two-step verification.
 func (s *State) needsStepUp(policy Policy, signInID string, now Time) bool {
-	if policy.StepUpMinutes == 0 ||
-		!s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
+	if policy.StepUpMinutes == 0 || !s.hasFactorBesidesTwoStep() {
 		return false
 	}
 	return !s.hasFreshProof(signInID, Time(policy.StepUpMinutes)*60*1000, now)
