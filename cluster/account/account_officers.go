@@ -174,7 +174,7 @@ func (*Manage) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 	next := nextState(prev, cmd)
 	next.Management.From = next.Time
-	if prev.hasFactor() || next.Time < prev.Removable {
+	if prev.hasFactorOrRemovalWait(next.Time) {
 		next.Management.From += policy.removalWait()
 	}
 	decision := saveState(next, cmd, verdict{outcome: Done})

@@ -7,6 +7,9 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
+// No field says for every account that it once had a factor. Any account stays closed during the wait after its last
+// factor was removed. Only a managed one remembers for longer, in Management.HadFactor.
+
 // HadFactor reports whether the account has a factor, or is still closed because it had one. It ignores OpenEnrolment.
 // Otherwise, each account that was reset or emptied would look like a newcomer's during an import.
 func (s *State) HadFactor(policy Policy, at Time) bool {
@@ -15,10 +18,15 @@ func (s *State) HadFactor(policy Policy, at Time) bool {
 }
 
 // Invitable reports whether a client with the role enroller may invite the owner to enrol, without the approval of
-// officers. The account must have no factor, and must be allowed to add its first one without a proof.
+// officers. The account must have no factor, and must be allowed to add its first one without a proof. It is the
+// opposite of HadFactor, except that OpenEnrolment opens every account without a factor.
 func (s *State) Invitable(policy Policy, at Time) bool {
 	return !s.hasFactor() && !s.lacksProofToAdd(policy, &Command{Time: at, Strict: true}, "")
 }
+
+// hasFactorOrRemovalWait reports whether the account has a factor, or has lost its last one so recently that it is
+// still closed. Unlike HadFactor, it ignores what a managed account remembers.
+func (s *State) hasFactorOrRemovalWait(at Time) bool { return s.hasFactor() || at < s.Removable }
 
 // needsOfficerReset reports whether an employer-owned account has lost all its factors, so that only a reset that
 // officers approve may give it a new one. Without this rule, anyone with a front-end's key could enrol a new first

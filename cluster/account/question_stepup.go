@@ -21,7 +21,7 @@ func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bo
 	owned := s.Enrolment.Mode == TwoFactor || s.Enrolment.Mode == TwoStep ||
 		slices.ContainsFunc(s.Credentials, func(k Credential) bool { return k.Kind == Device })
 	if !owned && cmd.Strict {
-		owned = (s.hasFactor() || at < s.Removable) && (policy.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
+		owned = s.hasFactorOrRemovalWait(at) && (policy.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
 	}
 	return (owned || s.needsOfficerReset(policy, at)) && !policy.OpenEnrolment && !s.hasFreshProof(signInID, within, at)
 }
@@ -67,7 +67,7 @@ func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
 func (s *State) mustWaitToRemove(policy Policy, cmd *Command, signInID string) bool {
 	at := committedTime(s, cmd)
 	return (cmd.Strict && !policy.OpenEnrolment || s.Passkeys.Only) &&
-		(s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
+		s.hasFactorOrRemovalWait(at) && !s.isRemovalWaitOver(at) &&
 		!s.hasFreshProofForChange(policy, signInID, at) && !s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
