@@ -127,7 +127,7 @@ func (q *ResetPassword) decide(policy Policy, prev *State, cmd *Command) Decisio
 		switch {
 		case !device.hasSigned(ResetMessage(cmd.Tenant, cmd.Account, signIn, q), q.Signature):
 			result.outcome = BadSignature
-		case prev.isBarredUnder(policy, device.ID):
+		case prev.isBarredByAccountOrPolicy(policy, device.ID):
 			result.outcome = Suspended
 		case signIn.Own != device.ID || !policy.ShowsCodes(device):
 			// only the device on which the person signs in may ask
@@ -166,7 +166,7 @@ func (q *ResetPassword) decide(policy Policy, prev *State, cmd *Command) Decisio
 // added.
 func (s *State) WebResetFrom(policy Policy, credential *Credential) Time {
 	if !credential.IsWebApp() || !credential.Locked || !policy.AllowWebReset || policy.IsOfficer ||
-		policy.PasskeyRequired || !policy.ShowsCodes(credential) || s.isBarred(credential.ID) {
+		policy.PasskeyRequired || !policy.ShowsCodes(credential) || s.isBarredByAccount(credential.ID) {
 		return 0
 	}
 	return credential.Added +

@@ -113,7 +113,7 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 			return saveAndRemember(next, cmd, result)
 		case !q.Attempt.Evaluated || q.Attempt.Code != live || cmd.Time < prev.Time-MaxLag:
 			return staleDecision
-		case !q.Attempt.Matched || prev.Phantom || prev.isBarred(recovery.Phone):
+		case !q.Attempt.Matched || prev.Phantom || prev.isBarredByAccount(recovery.Phone):
 			if q.Act == RecoveryEvidence {
 				next.chargeFailure(costPerCode[CodeDigits], next.Time)
 			} else {
@@ -228,7 +228,7 @@ func (s *State) checkRecoverySignature(
 		signed.Signature) {
 		return device, BadSignature
 	}
-	if s.isBarredUnder(policy, device.ID) {
+	if s.isBarredByAccountOrPolicy(policy, device.ID) {
 		return device, Suspended
 	}
 	return device, Done

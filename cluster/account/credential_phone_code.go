@@ -15,7 +15,7 @@ func (q *SendPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 	case policy.isTooLateToConfirm(cmd, prev.Phones[i].Added, next.Time):
 		result.outcome = Ended
 		return saveAndRemember(next, cmd, result)
-	case prev.isBarred(q.Phone):
+	case prev.isBarredByAccount(q.Phone):
 		result.outcome = Suspended
 		return saveAndRemember(next, cmd, result)
 	case !policy.Gateway:
@@ -92,7 +92,7 @@ func (q *VerifyPhone) decide(policy Policy, prev *State, cmd *Command) Decision 
 	switch {
 	case !q.Evaluated || q.Code != code || cmd.Time < prev.Time-MaxLag:
 		return staleDecision
-	case !q.Matched || prev.isBarred(q.Phone):
+	case !q.Matched || prev.isBarredByAccount(q.Phone):
 		next.chargeFailure(costPerCode[CodeDigits], next.Time)
 		result.outcome = wrongOrSuspended(q.Matched)
 		return saveAndRemember(next, cmd, result)

@@ -155,7 +155,7 @@ func (q *Resync) decide(policy Policy, prev *State, cmd *Command) Decision {
 			outcome = Spent
 			continue
 		}
-		if prev.isBarredUnder(policy, credential.ID) {
+		if prev.isBarredByAccountOrPolicy(policy, credential.ID) {
 			outcome = Suspended
 			continue
 		}

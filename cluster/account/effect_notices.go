@@ -42,7 +42,7 @@ func (d *Decision) countNotices(kind NoticeKind) (count uint64) {
 func (s *State) devicesToNotify(signIn *SignIn) (ids []string) {
 	for i := range s.Credentials {
 		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own &&
-			(signIn.ID == "" || !s.isBarred(credential.ID)) {
+			(signIn.ID == "" || !s.isBarredByAccount(credential.ID)) {
 			ids = append(ids, credential.ID)
 		}
 	}

@@ -25,7 +25,7 @@ func (s *State) Candidates(device string, now Time) []Candidate {
 	for i := range s.Credentials {
 		if credential := &s.Credentials[i]; device == "" || credential.ID == device {
 			spent := credential.Watermark
-			if s.isBarred(credential.ID) {
+			if s.isBarredByAccount(credential.ID) {
 				spent = MaxCounter // so a right code takes as long as a wrong one
 			}
 			steps := Window(credential, now)
@@ -110,7 +110,7 @@ func (s *State) isCodeSpent(matches []Match, at Time) bool {
 func (s *State) Acceptable(match Match, own string) bool {
 	credential := s.Find(match.Credential)
 	return credential != nil && match.Step > credential.Watermark && match.Credential != own &&
-		!s.isBarred(credential.ID)
+		!s.isBarredByAccount(credential.ID)
 }
 
 // lacksRepeatMAC reports whether the node has omitted the MAC of the typed code although the account remembers wrong

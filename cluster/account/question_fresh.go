@@ -12,7 +12,7 @@ func (s *State) Fresh(signInID string, within, now Time) bool {
 		return false
 	}
 	return signIn != nil && signIn.End == Verified && signIn.By != PassID &&
-		(signIn.Own == "" || signIn.By != signIn.Own) && now-signIn.Ended < within && !s.isBarred(signIn.By)
+		(signIn.Own == "" || signIn.By != signIn.Own) && now-signIn.Ended < within && !s.isBarredByAccount(signIn.By)
 }
 
 // StepFresh reports whether somebody gave a right code or recovery key of two-step verification, the older scheme,
@@ -60,7 +60,7 @@ func (s *State) hasPasskeyApproval(policy Policy, cmd *Command, signInID string)
 // hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a
 // recent second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
 func (s *State) hasPhoneVerifiedSince(since Time) bool {
-	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarred(p.ID) })
+	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarredByAccount(p.ID) })
 }
 
 // hasStepUpFor reports whether the command names a fresh proof of the owner.

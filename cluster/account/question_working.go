@@ -16,15 +16,15 @@ func (s *State) isSuspended(by string) bool {
 	})
 }
 
-// isBarred reports whether a credential other than a passkey is unusable now, because of a suspension or because the
+// isBarredByAccount reports whether a credential other than a passkey is unusable now, because of a suspension or because the
 // account accepts only passkeys. by is the credential's id, or its name as a recipient of codes (see DeviceChannel and
 // PhoneChannel).
-func (s *State) isBarred(by string) bool { return s.Passkeys.Only || s.isSuspended(by) }
+func (s *State) isBarredByAccount(by string) bool { return s.Passkeys.Only || s.isSuspended(by) }
 
-// isBarredUnder reports whether a credential or channel is unusable now: either isBarred says so, or it is a web app
+// isBarredByAccountOrPolicy reports whether a credential or channel is unusable now: either isBarredByAccount says so, or it is a web app
 // and the policy refuses those.
-func (s *State) isBarredUnder(policy Policy, by string) bool {
-	return s.isBarred(by) || policy.refusesWebApp(s.Find(credentialOfChannel(by)))
+func (s *State) isBarredByAccountOrPolicy(policy Policy, by string) bool {
+	return s.isBarredByAccount(by) || policy.refusesWebApp(s.Find(credentialOfChannel(by)))
 }
 
 // canProve reports whether the account has a credential, and neither a suspension nor keys-only mode (passkeys only)
@@ -33,7 +33,7 @@ func (s *State) canProve(credential string) bool {
 	if s.Passkey(credential) != nil {
 		return !s.isSuspended(credential)
 	}
-	return s.hasCredential(credential) && !s.isBarred(credential)
+	return s.hasCredential(credential) && !s.isBarredByAccount(credential)
 }
 
 // isWorkingFactor is isFactor, but false for one that is suspended, or that the policy refuses.
@@ -117,7 +117,7 @@ func (s *State) isGrantProofValid(grant *Grant, now Time) bool {
 		return !s.isSuspended(grant.By) && s.Access.Recovery.ID == grant.By && s.Access.Recovery.Running(now)
 	case s.Passkey(grant.By) != nil:
 		return !s.isSuspended(grant.By)
-	case s.isBarred(grant.By):
+	case s.isBarredByAccount(grant.By):
 		return false
 	}
 

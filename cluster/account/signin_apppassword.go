@@ -35,7 +35,7 @@ func (q *VerifyAppPassword) decide(policy Policy, prev *State, cmd *Command) Dec
 		outcome = Expired
 	case !password.isInScope(q.Service, q.Source):
 		outcome = OutOfScope
-	case prev.isBarred(password.ID):
+	case prev.isBarredByAccount(password.ID):
 		outcome = Suspended
 	}
 

@@ -16,7 +16,7 @@ func (q *Decide) decide(policy Policy, prev *State, cmd *Command) Decision {
 	case !device.hasSigned(DecisionMessage(cmd.Tenant, cmd.Account, signIn, q), q.Signature):
 		result.outcome = BadSignature
 		return saveAndRemember(next, cmd, result)
-	case prev.isBarredUnder(policy, device.ID):
+	case prev.isBarredByAccountOrPolicy(policy, device.ID):
 		result.outcome = Suspended
 		return saveAndRemember(next, cmd, result)
 	case signIn.Own == device.ID, q.Allow && !policy.ShowsCodes(device):
@@ -107,7 +107,7 @@ func (q *Fetch) decide(policy Policy, prev *State, cmd *Command) Decision {
 	switch {
 	case !device.hasSigned(FetchMessage(cmd.Tenant, cmd.Account, signIn, q), q.Signature):
 		result.outcome = BadSignature
-	case prev.isBarredUnder(policy, device.ID):
+	case prev.isBarredByAccountOrPolicy(policy, device.ID):
 		result.outcome = Suspended
 	case !policy.ShowsCodes(device):
 		result.outcome = NotEligible

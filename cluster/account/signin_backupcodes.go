@@ -24,7 +24,7 @@ func (q *VerifyBackupCode) decide(policy Policy, prev *State, cmd *Command) Deci
 		return q.decideForPass(policy, prev, cmd, result)
 	case i < 0 && (q.PassAdded != prev.Pass.Added || q.Pepper != prev.BackupCodes.Pepper):
 		return staleDecision
-	case i < 0 || prev.isBarred(BackupCodesID):
+	case i < 0 || prev.isBarredByAccount(BackupCodesID):
 		result.outcome = wrongOrSuspended(i >= 0)
 		return saveAndRemember(next, cmd, result)
 	}
@@ -53,7 +53,7 @@ func (q *VerifyBackupCode) decideForPass(policy Policy, prev *State, cmd *Comman
 	next := nextState(prev, cmd)
 	at := prev.signInIndex(q.SignIn)
 	switch {
-	case prev.isBarred(PassID):
+	case prev.isBarredByAccount(PassID):
 		result.outcome = Suspended
 	case !prev.Pass.IsOpen(next.Time):
 		result.outcome = Expired

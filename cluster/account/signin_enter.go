@@ -54,7 +54,7 @@ func (q *Enter) decide(policy Policy, prev *State, cmd *Command) Decision {
 			outcome = Spent
 			continue
 		}
-		if prev.isBarredUnder(policy, match.Credential) {
+		if prev.isBarredByAccountOrPolicy(policy, match.Credential) {
 			outcome, result.key = Suspended, &prev.Credentials[i]
 			break
 		}
@@ -69,7 +69,7 @@ func (q *Enter) decide(policy Policy, prev *State, cmd *Command) Decision {
 		if i < 0 || prev.Phantom {
 			continue
 		}
-		if prev.isBarredUnder(policy, match.Channel) {
+		if prev.isBarredByAccountOrPolicy(policy, match.Channel) {
 			outcome = Suspended
 			continue
 		}

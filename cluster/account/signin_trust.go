@@ -28,7 +28,7 @@ func (q *CheckBrowser) decide(policy Policy, prev *State, cmd *Command) Decision
 		next.removeBrowsers(func(x *Browser) bool { return x.ID == browser.ID })
 		result.outcome = Expired
 		return saveAndRemember(next, cmd, result)
-	case prev.isBarred(browser.ID):
+	case prev.isBarredByAccount(browser.ID):
 		result.outcome = Suspended
 		return saveAndRemember(next, cmd, result)
 	case q.N == browser.N:
@@ -77,7 +77,7 @@ func (q *CheckDevice) decide(policy Policy, prev *State, cmd *Command) Decision 
 		result.outcome = BadSignature
 		return saveAndRemember(next, cmd, result)
 	}
-	if prev.isBarredUnder(policy, q.Device) {
+	if prev.isBarredByAccountOrPolicy(policy, q.Device) {
 		result.outcome = Suspended
 		return saveAndRemember(next, cmd, result)
 	}

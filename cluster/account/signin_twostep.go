@@ -47,7 +47,7 @@ func (q *SendTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision 
 
 	decision := saveAndRemember(next, cmd, result)
 	decision.addEntry(opMakeCode, CodeKey, phone.ID)
-	if real && !prev.isBarred(phone.ID) {
+	if real && !prev.isBarredByAccount(phone.ID) {
 		decision.addNotices(cmd, Notice{
 			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: next.TwoStep.Code,
 			Expires: next.TwoStep.Until,
@@ -117,7 +117,7 @@ func (q *VerifyTwoStep) decide(policy Policy, prev *State, cmd *Command) Decisio
 
 	result.subject = to
 	next.clearTwoStepCode()
-	if !q.Matched || !real || prev.isBarred(to) {
+	if !q.Matched || !real || prev.isBarredByAccount(to) {
 		next.TwoStep.Wrong++
 		next.chargeFailure(twoStepCodeCost, next.Time)
 		result.outcome = wrongOrSuspended(q.Matched && real)
@@ -160,7 +160,7 @@ func (q *VerifyTwoStep) decideRecoveryKey(prev *State, cmd *Command, result verd
 	}
 
 	next := nextState(prev, cmd)
-	if right := subtle.ConstantTimeCompare(stored, q.Key)&there == 1; !right || prev.isBarred(RecoveryKeyID) {
+	if right := subtle.ConstantTimeCompare(stored, q.Key)&there == 1; !right || prev.isBarredByAccount(RecoveryKeyID) {
 		next.chargeMinorFailure(recoveryKeyCost)
 		result.outcome = wrongOrSuspended(right)
 		return saveAndRemember(next, cmd, result)

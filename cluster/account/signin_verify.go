@@ -28,7 +28,7 @@ func (q *Verify) decide(policy Policy, prev *State, cmd *Command) Decision {
 		if i < 0 || spent || match.Step <= prev.Credentials[i].Watermark {
 			continue
 		}
-		if prev.isBarredUnder(policy, match.Credential) {
+		if prev.isBarredByAccountOrPolicy(policy, match.Credential) {
 			next.chargeFailure(prev.attemptCost(q.Device), next.Time)
 			return recordWrongCode(policy, next, cmd,
 				verdict{outcome: Suspended, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
