@@ -162,7 +162,7 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 func (q *RecoveryAct) sendCode(policy Policy, prev *State, cmd *Command, result verdict) Decision {
 	next := nextState(prev, cmd)
 	phone := prev.phoneOrPhantom(q.Phone)
-	if phone == nil || phone.Verified == 0 || prev.SuspendedAt(phone.ID) != 0 {
+	if !prev.isPhoneOffered(phone) {
 		result.outcome = NotFound
 		return saveAndRemember(next, cmd, result)
 	}

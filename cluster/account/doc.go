@@ -113,7 +113,7 @@
 // The room question has what several rules ask about an account. Nothing in it changes a state.
 //
 //	question_factor.go    Is this a factor? Does the account have one?
-//	question_working.go   Does this credential work now, or is it suspended or refused?
+//	question_working.go   Does this credential work now, or is it suspended or refused? May this phone be offered?
 //	question_newcomer.go  Has the user ever had a factor? May they be invited, or sign in without one?
 //	question_fresh.go     Is this proof fresh?
 //	question_stepup.go    Does this change lack a step-up, or have to wait?
@@ -215,7 +215,8 @@
 // A rule about one of these acts has to hold in each of its files.
 //
 //   - A phone gets an SMS or a call with a code (NoticeSend): signin_send.go, account_recovery.go,
-//     credential_phone_code.go and signin_twostep.go. The offer is in question_methods.go.
+//     credential_phone_code.go and signin_twostep.go. The first two, and the offer in question_methods.go, ask
+//     isPhoneOffered in question_working.go. The other two make their own checks.
 //   - A phone gets an SMS without a code (NoticeTell): effect_notices.go alone. These warnings go to suspended phones
 //     too.
 //   - A device is prompted, or gets a code: signin_begin.go and signin_approval.go. The offer is in

@@ -18,7 +18,7 @@ func (s *State) Methods(policy Policy, signIn *SignIn) []string {
 }
 
 func (s *State) listCandidateMethods(policy Policy, signIn *SignIn) []string {
-	has, options := s.workingFactors(policy, signIn), s.Options(policy, signIn)
+	has, options := s.offeredFactors(policy, signIn), s.Options(policy, signIn)
 	methods := []string{}
 	if has.passkey && signIn.Challenge != nil {
 		methods = append(methods, methodPasskey)
@@ -43,20 +43,20 @@ func (s *State) listCandidateMethods(policy Policy, signIn *SignIn) []string {
 	return methods
 }
 
-// factorKinds says which kinds of factor an account can use. Options has its devices and phones.
+// factorKinds says which kinds of factor a sign-in offers. Options has its devices and phones.
 type factorKinds struct{ seed, passkey, backupCodes, keysOnly bool }
 
-func (s *State) workingFactors(policy Policy, signIn *SignIn) factorKinds {
+func (s *State) offeredFactors(policy Policy, signIn *SignIn) factorKinds {
 	if s.Phantom {
 		return s.pretendedFactors(policy)
 	}
 	return factorKinds{
 		seed: slices.ContainsFunc(s.Credentials, func(credential Credential) bool {
-			return credential.ID != signIn.Own && s.SuspendedAt(credential.ID) == 0 &&
+			return credential.ID != signIn.Own && !s.isSuspendedItself(credential.ID) &&
 				!credential.hasExpired(signIn.Begun) && !policy.refusesWebApp(&credential)
 		}),
 		passkey:     s.UsablePasskeys(policy) > 0,
-		backupCodes: s.BackupCodes.isFactor() && s.SuspendedAt(BackupCodesID) == 0 || s.hasWorkingPass(signIn),
+		backupCodes: (s.BackupCodes.isFactor() && !s.isSuspendedItself(BackupCodesID)) || s.hasWorkingPass(signIn),
 		keysOnly:    s.Passkeys.Only,
 	}
 }
@@ -113,14 +113,14 @@ func (s *State) listOptionsWithoutRules(policy Policy, signIn *SignIn) Options {
 	canRing := false
 	for i := range s.Credentials {
 		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own &&
-			policy.ShowsCodes(credential) && s.SuspendedAt(credential.ID) == 0 {
+			policy.ShowsCodes(credential) && !s.isSuspendedItself(credential.ID) {
 			options.Devices, canRing = true, canRing || credential.canRing()
 		}
 	}
 
 	options.Unreachable = options.Devices && !canRing
 	for i := range s.Phones {
-		if phone := &s.Phones[i]; phone.Verified != 0 && s.SuspendedAt(phone.ID) == 0 {
+		if phone := &s.Phones[i]; s.isPhoneOffered(phone) {
 			options.Phones = append(options.Phones, PhoneOption{phone.ID, phone.Masked()})
 		}
 	}

@@ -5,6 +5,14 @@ import (
 	"strings"
 )
 
+// The first four questions ask whether a credential is blocked, and each adds a reason to the one before. A proof is
+// checked with the last that can apply to it: isSuspended for a passkey, isBarredByAccountOrPolicy where it may come
+// from a web app, and otherwise isBarredByAccount.
+
+// isSuspendedItself reports whether this very credential is suspended. It is for what a sign-in offers, which must not
+// reveal that the whole account is suspended.
+func (s *State) isSuspendedItself(id string) bool { return s.SuspendedAt(id) != 0 }
+
 // isSuspended reports that a credential is suspended, or another one with its seed is, or the account is.
 func (s *State) isSuspended(by string) bool {
 	if s.Suspended != 0 {
@@ -16,13 +24,12 @@ func (s *State) isSuspended(by string) bool {
 	})
 }
 
-// isBarredByAccount reports whether a credential other than a passkey is unusable now, because of a suspension or because the
-// account accepts only passkeys. by is the credential's id, or its name as a recipient of codes (see DeviceChannel and
-// PhoneChannel).
+// isBarredByAccount reports whether a credential other than a passkey is unusable now, because of a suspension or
+// because the account accepts only passkeys. by is the credential's id, or its name as a recipient of codes (see
+// DeviceChannel and PhoneChannel).
 func (s *State) isBarredByAccount(by string) bool { return s.Passkeys.Only || s.isSuspended(by) }
 
-// isBarredByAccountOrPolicy reports whether a credential or channel is unusable now: either isBarredByAccount says so, or it is a web app
-// and the policy refuses those.
+// isBarredByAccountOrPolicy is isBarredByAccount, but also true for a web app if the policy refuses those.
 func (s *State) isBarredByAccountOrPolicy(policy Policy, by string) bool {
 	return s.isBarredByAccount(by) || policy.refusesWebApp(s.Find(credentialOfChannel(by)))
 }
@@ -51,10 +58,16 @@ func (s *State) isWorkingFactor(policy Policy, id string) bool {
 	return true
 }
 
-// UsablePasskeys counts the passkeys that policy takes and that aren't suspended.
+// isPhoneOffered reports whether a user may ask for a code to this phone, in a sign-in or a recovery. If the whole
+// account is suspended, the request seems to succeed, but nothing is sent. phone may be nil.
+func (s *State) isPhoneOffered(phone *Phone) bool {
+	return phone != nil && phone.isFactor() && !s.isSuspendedItself(phone.ID)
+}
+
+// UsablePasskeys counts the passkeys that policy takes and that aren't suspended themselves.
 func (s *State) UsablePasskeys(policy Policy) int {
 	return len(copyWithout(s.Passkeys.List, func(k Passkey) bool {
-		return !policy.Takes(&k) || s.SuspendedAt(k.ID) != 0
+		return !policy.Takes(&k) || s.isSuspendedItself(k.ID)
 	}))
 }
 
@@ -70,7 +83,7 @@ func (s *State) isWaitingBesideOlderPasskey(passkey *Passkey, at Time, isUsable 
 // hasWorkingPass reports whether a code of the pass could finish the sign-in.
 func (s *State) hasWorkingPass(signIn *SignIn) bool {
 	return len(s.Pass.Left) > 0 && s.Pass.IsOpen(signIn.Begun) && s.Pass.From < signIn.Expires &&
-		s.SuspendedAt(PassID) == 0 && takesPass(signIn)
+		!s.isSuspendedItself(PassID) && takesPass(signIn)
 }
 
 // takesPass reports whether a temporary pass may finish the sign-in. It can't authorise a change or a password reset.

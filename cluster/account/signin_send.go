@@ -9,7 +9,7 @@ func (q *Send) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	next := nextState(prev, cmd)
 	phone := prev.phoneOrPhantom(q.Phone)
-	if phone == nil || phone.Verified == 0 || prev.SuspendedAt(phone.ID) != 0 || prev.Passkeys.Only {
+	if !prev.isPhoneOffered(phone) || prev.Passkeys.Only {
 		return saveAndRemember(next, cmd, result)
 	}
 
