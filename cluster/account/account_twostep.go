@@ -23,7 +23,7 @@ func (q *EnrolTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision
 		}
 	}
 
-	if !q.Imported && prev.needsStepUp(policy, q.SignIn, next.Time) ||
+	if !q.Imported && prev.lacksProofUnderStepUpMinutes(policy, q.SignIn, next.Time) ||
 		cmd.Strict && prev.lacksProofToAdd(policy, cmd, q.SignIn) {
 		result.outcome = StepUp // otherwise this would be a way to replace the account's factors
 		return saveAndRemember(next, cmd, result)

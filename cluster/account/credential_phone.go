@@ -5,7 +5,7 @@ import "slices"
 func (q *AddPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
 	result := verdict{subject: q.Phone.ID}
-	unproved := prev.needsStepUp(policy, q.SignIn, next.Time) ||
+	unproved := prev.lacksProofUnderStepUpMinutes(policy, q.SignIn, next.Time) ||
 		q.Guarded && prev.lacksProofToAdd(policy, cmd, q.SignIn)
 	// before the numbers are compared: else the outcome tells whether a guessed number is right
 	if unproved && cmd.Strict {
@@ -49,7 +49,7 @@ func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	phone := prev.Phones[i]
 	switch {
-	case prev.needsStepUp(policy, q.SignIn, next.Time) && !prev.hasPasskeyApproval(policy, cmd, q.SignIn),
+	case prev.lacksProofUnderStepUpMinutes(policy, q.SignIn, next.Time) && !prev.hasPasskeyApproval(policy, cmd, q.SignIn),
 		(q.Guarded || prev.Passkeys.Only) && prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		result.outcome = StepUp
 		return saveAndRemember(next, cmd, result)

@@ -10,11 +10,11 @@ import "slices"
 // decideUnderChangeRules decides a command about an existing account whose tenant has EnforceStepUps.
 func (s *State) decideUnderChangeRules(policy Policy, cmd *Command) Decision {
 	switch {
-	case s.isForbiddenToPass(cmd), s.isGuardedChange(policy, cmd) && !s.hasStepUpFor(policy, cmd):
+	case s.isForbiddenToPass(cmd), s.isGuardedChange(policy, cmd) && !s.hasProofForChangeRules(policy, cmd):
 		return s.refuseChange(policy, cmd, StepUp)
 	case s.removesLastWorkingFactor(policy, cmd):
 		return s.refuseChange(policy, cmd, LastFactor)
-	case s.losesRequiredPasskey(policy, cmd) && !s.hasStepUpFor(policy, cmd):
+	case s.losesRequiredPasskey(policy, cmd) && !s.hasProofForChangeRules(policy, cmd):
 		// If the passkey were removed, a phished code could add a "first" one.
 		theft := Suspend{Credentials: []string{cmd.Lose.Device}, Stolen: true}
 		return theft.decide(policy, s, cmd)

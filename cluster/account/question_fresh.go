@@ -63,8 +63,8 @@ func (s *State) hasPhoneVerifiedSince(since Time) bool {
 	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarredByAccount(p.ID) })
 }
 
-// hasStepUpFor reports whether the command names a fresh proof of the owner.
-func (s *State) hasStepUpFor(policy Policy, cmd *Command) bool {
+// hasProofForChangeRules reports whether the command names a fresh proof of the owner.
+func (s *State) hasProofForChangeRules(policy Policy, cmd *Command) bool {
 	signInID, within, now := cmd.FindStepUp(), policy.maxProofAge(), committedTime(s, cmd)
 	isByPasskey := s.hasFreshPasskeyProof(signInID, within, now) && s.SignIn(signInID).Challenge.Action == ""
 	if isByPasskey || s.hasPasskeyApproval(policy, cmd, signInID) {
