@@ -74,8 +74,7 @@ func (q *DismissWarnings) decide(policy Policy, prev *State, cmd *Command) Decis
 
 // findOutcome returns Done if the warnings may be dismissed, Exists if none is open, or else the reason to refuse.
 func (q *DismissWarnings) findOutcome(policy Policy, prev *State, cmd *Command) Outcome {
-	hasStepUp := prev.hasFreshProofForChange(policy, q.SignIn, committedTime(prev, cmd)) ||
-		prev.hasPasskeyApproval(policy, cmd, q.SignIn)
+	hasStepUp := prev.hasDeliberateProof(policy, cmd, q.SignIn)
 
 	switch {
 	case prev.WarnedSince() == 0:

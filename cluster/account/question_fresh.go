@@ -2,6 +2,9 @@ package account
 
 import "slices"
 
+// A proof is fresh while it can authorise a change. The first four questions are about one source of proofs each. The
+// others combine them. question_stepup.go says which change needs which.
+
 // Fresh reports whether somebody proved a second factor in this sign-in less than within ago, so that the sign-in can
 // authorise a change. Three proofs don't count. One is a device's signature for a password reset on that same device: a
 // stolen device must not vouch for itself. The others are a passkey's signature for one specific change (see
@@ -20,6 +23,20 @@ func (s *State) Fresh(signInID string, within, now Time) bool {
 // open session nor a front-end's certificate is enough.
 func (s *State) StepFresh(at Time) bool {
 	return s.TwoStep.Proved > 0 && max(at, s.Time)-s.TwoStep.Proved < StepFreshFor && s.Suspended == 0
+}
+
+// hasFreshPasskeyProof reports whether a passkey has finished this sign-in recently, and can still be trusted.
+// Unlike Fresh, it holds on a keys-only account, and for a signature that names one change.
+func (s *State) hasFreshPasskeyProof(signInID string, within, now Time) bool {
+	signIn := s.SignIn(signInID)
+	return signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && now-signIn.Ended < within &&
+		s.Passkey(signIn.By) != nil && !s.isSuspended(signIn.By)
+}
+
+// hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a
+// recent second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
+func (s *State) hasPhoneVerifiedSince(since Time) bool {
+	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarredByAccount(p.ID) })
 }
 
 // hasFreshProof reports whether the owner proved a second factor recently: in this sign-in or, if the account uses the
@@ -41,13 +58,6 @@ func (s *State) hasFreshProofForChange(policy Policy, signInID string, now Time)
 	return s.hasFreshProof(signInID, policy.maxProofAge(), now)
 }
 
-// hasFreshPasskeyProof reports whether a passkey has finished this sign-in recently, and can still be trusted.
-func (s *State) hasFreshPasskeyProof(signInID string, within, now Time) bool {
-	signIn := s.SignIn(signInID)
-	return signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && now-signIn.Ended < within &&
-		s.Passkey(signIn.By) != nil && !s.isSuspended(signIn.By)
-}
-
 // hasPasskeyApproval reports whether the owner's passkey has signed for this very command in the sign-in.
 func (s *State) hasPasskeyApproval(policy Policy, cmd *Command, signInID string) bool {
 	if !s.hasFreshPasskeyProof(signInID, policy.maxProofAge(), committedTime(s, cmd)) {
@@ -57,13 +67,15 @@ func (s *State) hasPasskeyApproval(policy Policy, cmd *Command, signInID string)
 	return slices.Equal(s.SignIn(signInID).Challenge.Change, hashChange(action, subject))
 }
 
-// hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a
-// recent second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
-func (s *State) hasPhoneVerifiedSince(since Time) bool {
-	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarredByAccount(p.ID) })
+// hasDeliberateProof reports whether the owner gave a fresh proof in order to change the account: in a sign-in for a
+// change, or with a passkey's approval of this command.
+func (s *State) hasDeliberateProof(policy Policy, cmd *Command, signInID string) bool {
+	return s.hasFreshProofForChange(policy, signInID, committedTime(s, cmd)) ||
+		s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
-// hasProofForChangeRules reports whether the command names a fresh proof of the owner.
+// hasProofForChangeRules reports whether the command names the fresh proof that Policy.EnforceStepUps demands. A sign-in
+// of any purpose will do, but it must be a passkey's if the account has one that the policy requires.
 func (s *State) hasProofForChangeRules(policy Policy, cmd *Command) bool {
 	signInID, within, now := cmd.FindStepUp(), policy.maxProofAge(), committedTime(s, cmd)
 	isByPasskey := s.hasFreshPasskeyProof(signInID, within, now) && s.SignIn(signInID).Challenge.Action == ""

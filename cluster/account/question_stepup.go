@@ -68,7 +68,7 @@ func (s *State) mustWaitToRemove(policy Policy, cmd *Command, signInID string) b
 	at := committedTime(s, cmd)
 	return (cmd.Strict && !policy.OpenEnrolment || s.Passkeys.Only) &&
 		s.hasFactorOrRemovalWait(at) && !s.isRemovalWaitOver(at) &&
-		!s.hasFreshProofForChange(policy, signInID, at) && !s.hasPasskeyApproval(policy, cmd, signInID)
+		!s.hasDeliberateProof(policy, cmd, signInID)
 }
 
 // isRemovalWaitOver reports whether the account can be removed without a proof now. That lasts for RemovalOpen; after it, the
