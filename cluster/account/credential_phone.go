@@ -49,7 +49,8 @@ func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	phone := prev.Phones[i]
 	switch {
-	case prev.lacksProofUnderStepUpMinutes(policy, q.SignIn, next.Time) && !prev.hasPasskeyApproval(policy, cmd, q.SignIn),
+	case prev.lacksProofUnderStepUpMinutes(policy, q.SignIn, next.Time) &&
+		!prev.hasPasskeyApproval(policy, cmd, q.SignIn),
 		(q.Guarded || prev.Passkeys.Only) && prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		result.outcome = StepUp
 		return saveAndRemember(next, cmd, result)

@@ -74,8 +74,8 @@ func (s *State) hasDeliberateProof(policy Policy, cmd *Command, signInID string)
 		s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
-// hasProofForChangeRules reports whether the command names the fresh proof that Policy.EnforceStepUps demands. A sign-in
-// of any purpose will do, but it must be a passkey's if the account has one that the policy requires.
+// hasProofForChangeRules reports whether the command names the fresh proof that Policy.EnforceStepUps demands. A
+// sign-in of any purpose will do, but it must be a passkey's if the account has one that the policy requires.
 func (s *State) hasProofForChangeRules(policy Policy, cmd *Command) bool {
 	signInID, within, now := cmd.FindStepUp(), policy.maxProofAge(), committedTime(s, cmd)
 	isByPasskey := s.hasFreshPasskeyProof(signInID, within, now) && s.SignIn(signInID).Challenge.Action == ""

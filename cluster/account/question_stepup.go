@@ -26,8 +26,9 @@ func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bo
 	return (owned || s.needsOfficerReset(policy, at)) && !policy.OpenEnrolment && !s.hasFreshProof(signInID, within, at)
 }
 
-// lacksProofUnderStepUpMinutes reports whether a change must be refused because the policy requires a recent second-factor proof, and
-// signInID doesn't provide one. It is false for an account that has no factor besides two-step verification.
+// lacksProofUnderStepUpMinutes reports whether a change must be refused because the policy requires a recent
+// second-factor proof, and signInID doesn't provide one. It is false for an account that has no factor besides two-step
+// verification.
 func (s *State) lacksProofUnderStepUpMinutes(policy Policy, signInID string, now Time) bool {
 	if policy.StepUpMinutes == 0 || !s.hasFactorBesidesTwoStep() {
 		return false

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// The first four questions ask whether a credential is blocked, and each adds a reason to the one before. A proof is
-// checked with the last that can apply to it: isSuspended for a passkey, isBarredByAccountOrPolicy where it may come
-// from a web app, and otherwise isBarredByAccount.
+// The first four questions ask whether a credential is blocked, and each adds a reason to the one before. A command
+// checks its proof with the last that can apply to it: isSuspended for a passkey, isBarredByAccountOrPolicy where it
+// may come from a web app, and otherwise isBarredByAccount.
 
 // isSuspendedItself reports whether this very credential is suspended. It is for what a sign-in offers, which must not
 // reveal that the whole account is suspended.
