@@ -134,7 +134,8 @@
 //	effect_proofs.go       ending proofs, sign-ins and every other pending way in
 //	effect_waits.go        starting the wait before a removal, and cancelling a removal or a recovery
 //
-// The remaining rooms, but for dispatch and apply, have the decide methods. The room containment shuts an intruder out.
+// The room containment has the commands that shut an intruder out. A name such as Suspend stands for its decide method
+// from here on.
 //
 //	containment.go             the table of what each security event revokes
 //	containment_suspension.go  Suspend: suspending and resuming an account or credentials, and theft reports
@@ -264,8 +265,8 @@
 //   - apply_epoch.go, apply_clock.go and, if it is stored as a MAC, state_keys.go and apply_rotation.go
 //
 // A new setting is a field in the file of its subject in the room policy, with its bound in base_limits.go and a check
-// in that file's validate method. Its zero value must keep today's behaviour. If turning it on refuses a kind of proof,
-// count it in apply_tightenings.go. CONTRIBUTING.md lists what a setting needs outside this package.
+// in that file's validate method. Its zero value must change nothing. If turning it on refuses a kind of proof, count
+// it in apply_tightenings.go. .github/CONTRIBUTING.md lists what a setting needs outside this package.
 //
 // # Conventions
 //
