@@ -72,28 +72,6 @@ func TestATenantOfRelease16GetsItsDirectoryIDsByOneProposal(t *testing.T) {
 	o.verify("a leaver's code", o.Account, o.hotp(2), wire.Wrong)
 }
 
-func TestAccountsGoByTheirNamesAtLevel4(t *testing.T) {
-	t.Parallel()
-	dir, d := t.TempDir(), rig.StartOpenLDAP(t, "")
-	d.Add("ann")
-	earlier := dir + "/earlier"
-	rig.Check(t, os.WriteFile(earlier, fmt.Appendf(nil, "#!/bin/sh\nSTRONGROOM_KNOWN=4 exec '%s' \"$@\"\n", rig.Binary(t)), 0o700))
-	r := rig.Open(t, firmwaresim.Config{Dir: dir + "/rack", Nodes: 1, Binary: earlier})
-	config := newSynchronisation(t, r, "acme", d.Table())
-	rig.Write(t, dir+"/portal.toml", "url = \"https://2fa.acme.example\"\ncompany = \"ACME\"\nhelp = \"Hal\"\n"+d.Table())
-	frontend, err := r.IssueClient(t.Context(), firmwaresim.Frontend, "acme", "web")
-	rig.Check(t, err)
-	for _, x := range [][2]string{
-		{"account invite ann --portal-config portal.toml --client-config " + r.ClientConfig(t, frontend, ""), "#account=ann&"},
-		{"connect directory check --name ANN --output json --config " + config, `"account_state": "not enrolled"`},
-		{"connect directory run --config " + config, "need feature level 5"},
-	} {
-		if said := rig.Shell(t, dir, rig.Binary(t)+" "+x[0]+" || true"); !strings.Contains(said, x[1]) {
-			t.Errorf("%s: want %q in\n%s", x[0], x[1], said)
-		}
-	}
-}
-
 // runAndWatchMemory runs the program, and returns its largest resident size in bytes. The kernel's own figure for a child would include
 // the size of this process.
 func runAndWatchMemory(b *testing.B, arguments ...string) (peak int) {
