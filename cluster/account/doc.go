@@ -216,10 +216,13 @@
 // A rule about one of these acts has to hold in each of its files.
 //
 //   - A phone gets an SMS or a call with a code (NoticeSend): signin_send.go, account_recovery.go,
-//     credential_phone_code.go and signin_twostep.go. The first two, and the offer in question_methods.go, ask
-//     isPhoneOffered in question_working.go. The other two make their own checks.
+//     credential_phone_code.go and signin_twostep.go. Each asks question_working.go, and queues nothing for a phone that
+//     is suspended. The first two, and the offer in question_methods.go, ask isPhoneOffered. The other two ask
+//     isBarredByAccount.
 //   - A phone gets an SMS without a code (NoticeTell): effect_notices.go alone. These warnings go to suspended phones
 //     too.
+//   - A queued notice is delivered: cluster/node/notices.go, outside this package. It drops a code that has expired or
+//     was replaced, and looks at nothing else. So a rule that must also stop what is already queued goes there too.
 //   - A device is prompted, or gets a code: signin_begin.go and signin_approval.go. The offer is in
 //     question_methods.go, and effect_notices.go lists the devices to tell.
 //   - A seed's code is accepted: signin_verify.go, signin_enter.go and, for Resync, credential_seed.go. All three call

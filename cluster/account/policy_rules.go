@@ -89,11 +89,6 @@ func (p AccessPolicy) ComputeRulesVersion() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// HasAccessSettings reports whether the policy needs levelAccessRules.
-func (p AccessPolicy) HasAccessSettings() bool {
-	return p.RulesVersion != "" || len(p.Groups)+len(p.RuleClients)+len(p.EnrolApplications)+len(p.EnrolAccounts) > 0
-}
-
 func (p AccessPolicy) validateRules() error {
 	switch {
 	case len(p.Rules) > maxRules:

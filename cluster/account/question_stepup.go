@@ -55,7 +55,7 @@ func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
 	case stepUp.Session != nil:
 		return !ed25519.Verify(stepUp.Session.Key, StepUpMessage(stepUp.ID), cmd.StepUpSignature)
 	case policy.SignedStepUps && cmd.ResetPassword == nil:
-		// that takes only a sign-in of its own purpose, which has no key
+		// ResetPassword is exempt, because its sign-in has no session key.
 		return stepUp.Purpose == ForLegacy || !s.hasPasskeyApproval(policy, cmd, stepUp.ID)
 	default:
 		return stepUp.Purpose == ForLegacy

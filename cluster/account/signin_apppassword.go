@@ -40,7 +40,7 @@ func (q *VerifyAppPassword) decide(policy Policy, prev *State, cmd *Command) Dec
 	}
 
 	if outcome != Accepted {
-		// It costs as much as a wrong one. Otherwise the lock would tell that it was right.
+		// It is treated like a wrong one. Otherwise, the account's counts would tell that it was right.
 		next.chargeWrongAppPassword(policy, q.MAC)
 		return saveAndRemember(next, cmd, verdict{
 			outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID,

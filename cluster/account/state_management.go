@@ -10,7 +10,8 @@ import (
 type Management struct {
 	// From is when the account becomes managed; 0: it is older than the policy, and its owner wasn't told yet.
 	From Time `cbor:"1,keyasint,omitempty"`
-	// HadFactor says that the account had a factor while the tenant was managed. If it has none now, only officers open it.
+	// HadFactor says that the account had a factor while the tenant was managed. If it has none now, only officers
+	// can let the user enrol again.
 	HadFactor bool `cbor:"2,keyasint,omitempty"`
 	// Erase is when a leaver's account is erased; 0: it wasn't deleted.
 	Erase Time `cbor:"3,keyasint,omitempty"`
@@ -93,5 +94,5 @@ func (s *State) validatePerson(v *validation) {
 // before it sends the mail. So several senders can work at once, and none has to store what it has sent.
 type InvitationMails struct {
 	Count    uint8 `cbor:"1,keyasint,omitempty"`
-	FailedAt Time  `cbor:"2,keyasint,omitempty"` // when the last claim was given back; 0: it wasn't
+	FailedAt Time  `cbor:"2,keyasint,omitempty"` // when the last mail failed; 0: it didn't
 }

@@ -21,17 +21,21 @@
 //
 //	propose.go          the queue, batching, and forwarding to the leader
 //	batch.go            the bytes of a Raft entry
-//	raft_log.go         Raft's log on disk, with a deadline for each write; raft_log_linux.go syncs it
+//	raft_log.go         Raft's log on disk, with a deadline for each write
+//	raft_log_*.go       syncing, timing and checking that log, and reading its end
 //	raft_filter.go      checks of other nodes' Raft messages, against Byzantine members
 //	fsm.go              applying committed entries
 //	read*.go            views, and linearizable reads by ReadIndex
 //	leader.go           failover: noticing and replacing a leader that is gone or commits nothing
 //	leader_transfer.go  handing the lead to another voter on request
+//	leader_slow.go      handing it to a voter that is clearly fitter, by the reports in fitness.go
+//	election_timeout.go letting an election wait for a slow disk
 //	members.go          adding and removing nodes
 //
 // The state:
 //
 //	db.go, db_tx.go         the Pebble database, and a command's view of it
+//	db_check.go             checking at the start that the state and Raft's log fit together
 //	db_erase.go             clearing erased records from the disk
 //	snapshot_marks.go       marked states, which the members sign
 //	snapshot_signatures.go  collecting and checking these signatures
@@ -48,6 +52,7 @@
 //	auditlog_ledger.go    its part in the state
 //	auditlog_writer.go    moving entries from the state into files
 //	auditlog_backfill.go  fetching older entries from peers
+//	auditlog_damage.go    naming a damaged file, and its fix
 //	auditlog_index.go     the search index
 //
 // Other nodes, and time:

@@ -67,7 +67,7 @@ func (f *Fitness) isBlockedAt(webhook string) bool {
 // findReasonToPrefer says why another node would lead better than this one. It returns "" if that node has no clear
 // advantage, or has a fault that this one hasn't.
 func (f *Fitness) findReasonToPrefer(other *Fitness) string {
-	if other == nil { // a node of an earlier release
+	if other == nil { // it has reported none
 		return ""
 	}
 

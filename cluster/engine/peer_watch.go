@@ -172,7 +172,7 @@ type peerReport struct {
 	addresses   []Member // see searchMovedMember
 
 	isReady bool     // see Config.Ready
-	fitness *Fitness // nil for a node of an earlier release
+	fitness *Fitness // nil if its answer had none
 	reaches []string // see listSteadyMembers
 }
 

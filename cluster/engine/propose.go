@@ -17,7 +17,7 @@ import (
 
 const (
 	queueLength        = 8192 // proposals that wait; more are turned away as busy
-	maxBatchesInFlight = 2    // entries, or requests to the leader, under way at once; what comes meanwhile makes the next
+	maxBatchesInFlight = 2    // entries or requests to the leader; commands that arrive meanwhile form the next batch
 	// headStart is how long a batch is under way alone. Each batch costs all nodes a write to the disk, so a second one is
 	// worth it only if the first is slow, or has left maxBatch commands behind.
 	headStart = 20 * time.Millisecond

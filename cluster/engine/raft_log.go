@@ -55,7 +55,7 @@ var errPoisoned = errors.New("the disk failed earlier, so this node writes nothi
 type guardedStore struct {
 	logStore
 	checkTruncation func(from uint64) error // asked before the end of the log is cut off
-	keepFrom        func() uint64           // the first entry that must stay when the beginning is; 0: none
+	keepFrom        func() uint64           // the oldest entry to keep when the log is compacted; 0: none
 	writing         *progressCounter        // if set, it is told of the last index of each write before it begins
 	deadline        time.Duration
 	fatal           func(error)

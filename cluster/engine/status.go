@@ -59,7 +59,7 @@ type MemberStatus struct {
 	// IsHeard says that it is this node, or has answered the last ping. Only then do the next two fields count.
 	IsHeard bool     `json:"-"`
 	IsReady bool     `json:"-"` // Config.Ready
-	Fitness *Fitness `json:"-"` // nil for a node of an earlier release; callers must not change it
+	Fitness *Fitness `json:"-"` // nil if it has reported none; callers must not change it
 	// OnlyReachedBy names a member that reaches this one, while this node can't. So the link between the two is cut.
 	OnlyReachedBy string `json:"-"`
 	// SlowRoundTrip is the least time that it has lately needed to answer a ping, or 0 unless that is slow.

@@ -2,6 +2,7 @@
 //
 //	setup       the installer's dialogue on a new server
 //	provision   the operator's side of creating, joining and restoring a cluster
+//	pinseal     seals a node's PIN to its Secure Boot state
 //	company     installs the connectors from a company's file
 //	policyfile  reads a policy's settings from TOML or JSON
 //	console     the operators' pages, on loopback

@@ -14,6 +14,7 @@
 //	sms.go          text messages and calls                 ./sms
 //
 // The package ./pam checks a code for the PAM module. It is no service, and reads the configuration of a client.
+// pam.go describes it for checks and explanations.
 //
 // These tables of a configuration have a file of their own:
 //
@@ -23,17 +24,20 @@
 //	push.go  [push], for the portal             ../portal/push
 //
 // oidc_module.go, deviceapp.go, password_reset.go and languages.go have more settings of the portal, and portal_check.go has its
-// checks. All connectors share the rest:
+// checks. brand.go has the settings of all that show pages, and gateways.go of all that invite people. All connectors share the rest:
 //
-//	connector.go  what a connector is, and the settings of a client
-//	settings.go   reads settings and the secrets that they name
-//	service*.go   checks and runs a connector as its user, and renews its key
-//	check.go      tries its directory, and a name; setup_trial.go and warnings.go have more checks
-//	access.go     groups and access rules; portal_access.go has the portal's part, and explain.go says who gets in
-//	company.go    the settings of a company's file
-//	listener*.go  HTTP with TLS or on loopback, behind proxies
-//	loopback.go   HTTP on loopback, also for the console
-//	monitor*.go   metrics and health checks
+//	connector.go    what a connector is, and the settings of a client
+//	settings.go     reads settings and the secrets that they name
+//	service*.go     checks and runs a connector as its user, and renews its key
+//	check*.go       tries its directory, a name and its admission; warnings.go and stale_nodes.go have more checks
+//	setup_*.go      trials and surveys for `connect plan` and `apply`
+//	access.go       groups and access rules; portal_access.go has the portal's part
+//	explain*.go     says who gets in, now or after a change
+//	closures.go     finds the applications that nobody can sign in to
+//	company.go      the settings of a company's file
+//	listener*.go    HTTP with TLS or on loopback, behind proxies
+//	loopback.go     HTTP on loopback, also for the console
+//	monitor*.go     metrics and health checks
 //
 // A connector's settings are a struct that config.Decode fills. The comments of its fields are the text of reference.md in the
 // manual: run `go generate` here after a change.

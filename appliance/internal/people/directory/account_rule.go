@@ -41,7 +41,8 @@ type Candidates struct {
 //	one without an id      another account    the one with their id, unless the first is in use: then ErrTwoAccounts
 //	another's              none               a new one, named by their id
 //
-// An enroller can give any free id to a new account. So the id must never lead away from an account that is in use.
+// An enroller can give any free id to a new account. So a match by id must never override an account that is in use
+// under the person's login.
 func (p Person) ChooseAccount(found Candidates) (string, error) {
 	own, isTaken := p.chooseUnderLogin(found.UnderLogin)
 	switch {
