@@ -174,8 +174,8 @@ func (h *approvalHistory) approve(officer string) {
 	}
 
 	p := h.state.readProposal(h.t, "act")
-	targetKey := string(accountKey("acme", h.target))
-	before := h.state[targetKey]
+	targetKey := accountKey("acme", h.target)
+	before := h.state[string(targetKey)]
 	vote := Command{Decide: &Decide{
 		ID: p.ID, Operator: officer, Approve: true, Signature: signWithPasskey(h.t, officer, p.Text),
 	}}
@@ -189,7 +189,7 @@ func (h *approvalHistory) approve(officer string) {
 	if len(h.standing) == 2 {
 		h.outcome = account.Done.String()
 		h.expectAuthority(applied.Entries)
-	} else if !slices.Equal(before, h.state[targetKey]) {
+	} else if !slices.Equal(before, h.state[string(targetKey)]) {
 		h.t.Errorf("%s's approval has changed the account", officer)
 	}
 }
