@@ -105,6 +105,9 @@ func TestRackOfTPMsFromBeforePairingGoesOnWithoutIt(t *testing.T) {
 	}
 
 	r.usesPairing = false // as Open reads it from such a folder
+	if err := r.makeSafe(ctx); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range r.Chassis {
 		if err := c.provision(ctx); err != nil {
 			t.Fatal(err)
