@@ -88,30 +88,32 @@ func (c *testCluster) usurp(t *testing.T, at int) *usurper {
 		catchUp(t, c.engine(i))
 	}
 	n, e := c.node(at)
-	u := &usurper{testNode: n, term: e.Status().Term + 1, last: map[string]raft.Log{}}
-	last := e.LastLog()
+	const termsAhead = 100 // so that no election in between overtakes it
+	u := &usurper{testNode: n, term: e.Status().Term + termsAhead, last: map[string]raft.Log{}}
 	u.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: usurpingLayer{n.cert, make(chan struct{})}, MaxPool: 2, Timeout: 10 * time.Second,
 	})
 	c.crash(at)
 	ctx, stop := context.WithCancel(context.Background())
 	var beating sync.WaitGroup
-	for i := range 3 {
-		v, _ := c.node(i)
-		u.last[v.id] = last
-	}
-	for i := range 3 {
-		if v, _ := c.node(i); i != at {
-			eventually(t, "it is followed", func() bool { return u.append(v) == nil })
-			beating.Go(func() {
-				for tick := time.NewTicker(30 * time.Millisecond); ctx.Err() == nil; <-tick.C {
-					_ = u.append(v)
-				}
-			})
-		}
-	}
 	u.stop = func() { stop(); beating.Wait() }
 	t.Cleanup(func() { u.stop(); u.trans.Close() })
+
+	for _, i := range []int{(at + 1) % 3, (at + 2) % 3} {
+		v, follower := c.node(i)
+		eventually(t, "it is followed", func() bool { return u.append(v) == nil })
+
+		// The real leader may add entries of its own until the node follows the usurper, so its log is read only now.
+		u.mu.Lock()
+		u.last[v.id] = follower.LastLog()
+		u.mu.Unlock()
+
+		beating.Go(func() {
+			for tick := time.NewTicker(30 * time.Millisecond); ctx.Err() == nil; <-tick.C {
+				_ = u.append(v)
+			}
+		})
+	}
 	return u
 }
 
