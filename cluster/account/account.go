@@ -50,6 +50,13 @@ func initialKeysValue(salt []byte) uint64 {
 }
 
 func (q *Delete) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if policy.Managed && policy.Level >= levelManagedDeletionsWait {
+		policy.OpenEnrolment = false // otherwise, a mistaken deletion during an import couldn't be undone
+	}
+	if refusal := q.checkIntent(policy, prev, cmd); refusal != Done {
+		return logOnly(prev, cmd, verdict{outcome: refusal})
+	}
+
 	decision := q.eraseOrWait(policy, prev, cmd)
 	if decision.Next != nil {
 		decision.Next.noteDeletion(q, prev)
@@ -57,11 +64,24 @@ func (q *Delete) decide(policy Policy, prev *State, cmd *Command) Decision {
 	return decision
 }
 
-func (q *Delete) eraseOrWait(policy Policy, prev *State, cmd *Command) Decision {
-	if policy.Managed && policy.Level >= levelManagedDeletionsWait {
-		policy.OpenEnrolment = false // otherwise, a mistaken deletion during an import couldn't be undone
+// checkIntent returns Done if the sender has said what the deletion would do without the owner, and otherwise the
+// refusal. Otherwise, a stolen session could ask twice, a wait apart, and a deletion would lift a suspension unnoticed.
+func (q *Delete) checkIntent(policy Policy, prev *State, cmd *Command) Outcome {
+	if policy.Level < LevelPermits || q.Leaver || q.Directory {
+		return Done
 	}
 
+	isOwnersDecision := !prev.HadFactor(policy, cmd.Time) || prev.hasDeliberateProof(policy, cmd, q.SignIn)
+	switch {
+	case !isOwnersDecision && !q.WithoutOwner && !policy.OpenEnrolment:
+		return StepUp
+	case prev.Suspended != 0 && prev.Management.Erase == 0 && !q.EvenIfSuspended:
+		return Suspended
+	}
+	return Done
+}
+
+func (q *Delete) eraseOrWait(policy Policy, prev *State, cmd *Command) Decision {
 	switch leaver := prev.Management.Erase != 0; {
 	case q.Leaver && !leaver, q.Directory && prev.Person.Suspension.Since == 0:
 		return logOnly(prev, cmd, verdict{outcome: Ended})

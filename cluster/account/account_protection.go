@@ -56,7 +56,7 @@ func (s *State) Protectable(policy Policy, protect *Protect, cmd *Command) Outco
 	case protect.Move && !s.StepFresh(now):
 		return StepUp
 	case s.lacksProofUnderStepUpMinutes(policy, protect.SignIn, now) &&
-		!s.hasPhoneVerifiedSince(now-Time(policy.StepUpMinutes)*60*1000):
+		!s.hasPhoneAsProof(policy, cmd, now-Time(policy.StepUpMinutes)*60*1000):
 		return StepUp
 	case protect.Guarded && protect.Register && s.lacksProofToAdd(policy, cmd, protect.SignIn):
 		return StepUp // otherwise this would be a way to add a second device

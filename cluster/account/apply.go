@@ -9,9 +9,8 @@ import (
 // argument. The command must be valid, as every decoded command is. Apply adds to the decision what is the same for all
 // kinds: the assurance of an accepted answer, and the end of a recovery or a removal when the owner has signed in.
 func Apply(policy Policy, prev *State, cmd *Command) Decision {
-	if policy.Level >= levelEnrolCreatesAccount && cmd.Enrol != nil && cmd.Enrol.CreateAccount &&
-		(prev == nil || prev.Phantom) {
-		return createAndEnrol(policy, prev, cmd)
+	if (prev == nil || prev.Phantom) && cmd.CreatesAccount(policy) {
+		return createAndApply(policy, prev, cmd)
 	}
 
 	if policy.Level >= levelDriftFollowsTrend {
@@ -82,6 +81,11 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 		decision.addNoticeDetails(policy, prev, cmd)
 	}
 
+	if decision.Next != nil && prev != nil && policy.Level >= LevelPermits {
+		decision.updateStanding(prev, cmd)
+		decision.recordConfirmation(policy, prev, cmd)
+		decision.recordFirstClick(cmd)
+	}
 	decision.updateSessions(policy, prev, cmd)
 	decision.recordHistory(policy, prev, cmd)
 	if decision.Next != nil && policy.Level >= LevelContainment {
@@ -105,14 +109,20 @@ func Readable(decision Decision, prev *State, cmd *Command) Decision {
 	return logOnly(prev, cmd, verdict{outcome: Conflict, macs: cmd.macCount()})
 }
 
-// createAndEnrol creates an account and enrols its first credential in one step, with the log entries of both. A
-// refusal leaves no account.
-func createAndEnrol(policy Policy, prev *State, cmd *Command) Decision {
-	create := *cmd
-	create.Enrol, create.Create, create.Request, create.CodeMAC = nil, &Create{}, RequestID{}, nil
+// createAndApply creates an account and applies a command to it in one step, with the log entries of both. A refusal
+// leaves no account.
+func createAndApply(policy Policy, prev *State, cmd *Command) Decision {
+	create := Command{
+		Time: cmd.Time, Tenant: cmd.Tenant, Account: cmd.Account, Actor: cmd.Actor, Salt: cmd.Salt, Node: cmd.Node,
+		Module: cmd.Module, Strict: cmd.Strict, Claims: cmd.Claims, Create: &Create{},
+	}
 	first := Apply(policy, prev, &create)
 	if first.Next == nil {
 		return first
+	}
+
+	if cmd.AddPasskey != nil && prev != nil { // its challenge is in a sign-in that was begun without an account
+		first.Next.SignIns = copyWithout(prev.SignIns, func(x SignIn) bool { return x.ID != cmd.AddPasskey.Challenge })
 	}
 
 	decision := Apply(policy, first.Next, cmd)

@@ -57,6 +57,7 @@ func (t Tightenings) CountChange(old, next *Policy) Tightenings {
 		}
 	}
 	count(&t.Codes, next.PasskeyRequired && !old.PasskeyRequired)
+	count(&t.Passwords, next.SecondFactor == SecondFactorRequired && !old.RequiresSecondFactor())
 	count(&t.Passkeys, next.PasskeyRPID != old.PasskeyRPID && old.PasskeyRPID != "")
 	count(&t.Synced, next.PasskeyDeviceBound && !old.PasskeyDeviceBound)
 	count(&t.Unverified, next.PasskeyUserVerification && !old.PasskeyUserVerification)

@@ -12,7 +12,8 @@ func (d *Decision) endUnprovedAccess(policy Policy, prev *State, cmd *Command) {
 	d.reportRemovedSeeds(cmd, next.removeUnusedSeeds(policy))
 
 	// Under OpenEnrolment, anybody could add the same again. An account that had a factor has needed proofs all along.
-	if policy.Level >= levelFirstFactorEndsUnproved && !policy.OpenEnrolment && !prev.HadFactor(policy, cmd.Time) {
+	wasOpen := !prev.isClosedToEnrolment(policy, cmd.Time)
+	if policy.Level >= levelFirstFactorEndsUnproved && !policy.OpenEnrolment && wasOpen {
 		next.removePendingPhones()
 		d.endAppPasswords(policy, cmd)
 		d.cancelPasskeyRegistrations(cmd)

@@ -171,3 +171,7 @@ const levelTokensPassOn = 9
 // levelDismissals is the feature level from which the owner can dismiss warnings. From it on, a node may propose
 // DismissWarnings, and a challenge with its action.
 const levelDismissals = 9
+
+// LevelPermits is the feature level from which step-ups are enforced for every tenant, and need the sign-in's secret.
+// From it on, a node may propose TurnOff, and set what belongs to permits, confirmations and double clicks.
+const LevelPermits = 10

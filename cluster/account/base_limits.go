@@ -219,6 +219,10 @@ const (
 	// DefaultStepUpMinutes is the maximum age of the verified sign-in that is needed to add a device, if policy says
 	// nothing.
 	DefaultStepUpMinutes = 10
+	// FirstFactorWithin is for how long a permit from the password alone can add a first factor, in milliseconds.
+	FirstFactorWithin Time = 10 * 60 * 1000
+	// DoubleClickWithin is for how long a finished sign-in gives the same proof the same answer, in milliseconds.
+	DoubleClickWithin Time = 10 * 1000
 	// MaxBrowsers is the maximum number of an account's trusted browsers. It is more than a person uses. A new browser
 	// replaces the one that was used longest ago.
 	MaxBrowsers = 20

@@ -89,7 +89,7 @@ const (
 	RulesChanged // the client has a different version of the access rules
 )
 
-// LastFactor refuses to remove the last factor that works: see Policy.EnforceStepUps.
+// LastFactor refuses to remove the last factor that works.
 const LastFactor Outcome = 63
 
 // outcomeNames are the names in log entries. They are signed: never change one.

@@ -35,6 +35,19 @@ type Command struct {
 	// StepUpSignature is the session key's signature over StepUpMessage. It is needed if the sign-in that FindStepUp
 	// returns has such a key.
 	StepUpSignature []byte `cbor:"101,keyasint,omitempty"`
+	// The next four fields need LevelPermits.
+
+	// HasStepUpSecret is true if the node has checked the secret of the sign-in that FindStepUp returns.
+	HasStepUpSecret bool `cbor:"104,keyasint,omitempty"`
+	// Permit is the user's permit, if the request has one as its step-up. The node has checked its MAC, and passes
+	// the zero permit if that was wrong.
+	Permit *Permit `cbor:"105,keyasint,omitempty"`
+	// ProofMAC is a MAC of the proof that is to finish a sign-in, and of a secret of the browser's session. It is
+	// the same for both clicks of a double click.
+	ProofMAC []byte `cbor:"106,keyasint,omitempty"`
+	// CreateAccount creates the account first, if there is none.
+	CreateAccount bool `cbor:"107,keyasint,omitempty"`
+
 	// Rules names the access rules that apply to the command. It is nil if the client knows nothing of access rules, or
 	// the command opens no application.
 	Rules *RuleChoice `cbor:"110,keyasint,omitempty"`
@@ -71,6 +84,8 @@ type Command struct {
 	Lose         *Lose         `cbor:"42,keyasint,omitempty"`
 	UpdateDevice *UpdateDevice `cbor:"43,keyasint,omitempty"`
 	Classify     *Classify     `cbor:"44,keyasint,omitempty"`
+
+	TurnOff *TurnOff `cbor:"45,keyasint,omitempty"`
 
 	Suspend          *Suspend          `cbor:"60,keyasint,omitempty"`
 	MakeBackupCodes  *MakeBackupCodes  `cbor:"62,keyasint,omitempty"`
@@ -135,6 +150,8 @@ func (c *Command) Validate() error {
 	v.check(c.Claims.IsValid(), "claims", "must be words of at most 64 bytes")
 	v.checkText("language", c.Language, 0, MaxLanguage)
 	v.check(len(c.StepUpSignature) <= MaxSignature, "step-up", "its signature is too long")
+	v.check(len(c.ProofMAC) == 0 || len(c.ProofMAC) == RepeatSize, "proof", "its MAC must have 16 bytes")
+	c.Permit.validate(v)
 	c.Rules.validate(v)
 
 	set := 0

@@ -43,6 +43,13 @@ type Delete struct {
 	Leaver bool `cbor:"2,keyasint,omitempty"`
 	// Directory says that the account is deleted because of its DirectorySuspension. It does nothing without one.
 	Directory bool `cbor:"3,keyasint,omitempty"`
+
+	// The next two need LevelPermits.
+
+	// WithoutOwner says that support asks. Without it, a deletion that would have to wait is refused.
+	WithoutOwner bool `cbor:"4,keyasint,omitempty"`
+	// EvenIfSuspended says that the sender knows that the account's suspension ends with it.
+	EvenIfSuspended bool `cbor:"5,keyasint,omitempty"`
 }
 
 func (*Delete) operationName() string { return "delete-account" }
@@ -55,6 +62,19 @@ func (q *Delete) fingerprint() (kind uint8, about uint64) {
 	}
 	return requestDelete, 0
 }
+
+// TurnOff turns two-factor off: it removes every credential, and keeps the account. It needs a proof of the owner, or
+// the same wait as a deletion. It needs LevelPermits.
+type TurnOff struct {
+	SignIn       string `cbor:"1,keyasint,omitempty"` // for a change, and verified recently
+	WithoutOwner bool   `cbor:"2,keyasint,omitempty"` // as in Delete
+}
+
+func (*TurnOff) operationName() string { return "turn-off-two-factor" }
+
+func (q *TurnOff) validate(v *validation) { v.checkText("sign-in", q.SignIn, 0, MaxID) }
+
+func (*TurnOff) fingerprint() (kind uint8, about uint64) { return requestTurnOff, 0 }
 
 // Classify sets the account's class, a label by which the policy decides who is eligible for two-factor protection. An
 // empty class removes it.

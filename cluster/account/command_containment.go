@@ -15,7 +15,7 @@ type Suspend struct {
 	Credentials []string `cbor:"4,keyasint,omitempty"`
 	// Stolen says that Credentials may be in other hands. All proofs end, and the next reset ends what is added from now on.
 	Stolen bool `cbor:"5,keyasint,omitempty"`
-	// SignIn is the sign-in of the user who asks. Only Policy.EnforceStepUps reads it. It needs levelEnforcedStepUps.
+	// SignIn is the sign-in of the user who asks. Only dispatch_change_rules.go reads it. It needs levelEnforcedStepUps.
 	SignIn string `cbor:"6,keyasint,omitempty"`
 }
 

@@ -13,7 +13,7 @@ func (c *Command) fingerprint() (kind uint8, about uint64) {
 	if len(c.CodeMAC) > 0 {
 		about = digest(message.Uint64(about), string(c.CodeMAC))
 	}
-	return kind, about
+	return kind, c.Permit.addToFingerprint(about)
 }
 
 // isRetryOf reports whether the command is a retry of the remembered request. Earlier releases remembered requests

@@ -52,7 +52,8 @@ func (c *Command) kinds(yield func(kind) bool) {
 		yieldIfSet(yield, c.EndTwoStep) && yieldIfSet(yield, c.MakeRecoveryKey) &&
 		yieldIfSet(yield, c.StartRecovery) && yieldIfSet(yield, c.RecoveryAct) && yieldIfSet(yield, c.ResetPassword) &&
 		yieldIfSet(yield, c.RedeemGrant) && yieldIfSet(yield, c.Waive) && yieldIfSet(yield, c.ReportDirectory) &&
-		yieldIfSet(yield, c.ReportRefusal) && yieldIfSet(yield, c.CountRefusals) && yieldIfSet(yield, c.DismissWarnings)
+		yieldIfSet(yield, c.ReportRefusal) && yieldIfSet(yield, c.CountRefusals) && yieldIfSet(yield, c.DismissWarnings) &&
+		yieldIfSet(yield, c.TurnOff)
 }
 
 // yieldIfSet passes one of Command's operations to an iterator unless it is nil, and reports whether to go on.
@@ -133,6 +134,7 @@ const (
 	requestMakeBackupCodes
 	requestVerifyBackupCode // 50
 	requestSpend
+	requestTurnOff
 )
 
 const (

@@ -15,17 +15,19 @@ func DecisionMessage(tenant, account string, signIn *SignIn, decide *Decide) []b
 	if decide.Allow {
 		decision = "allow"
 	}
+
+	id := signIn.ID + decide.IDSuffix
 	if decide.Reason != NoReason {
-		return message.New(denialDomain, tenant, account, signIn.ID, string(signIn.Nonce), decide.Device, decision,
+		return message.New(denialDomain, tenant, account, id, string(signIn.Nonce), decide.Device, decision,
 			decide.Reason.String(), message.Uint64(uint64(decide.Time)))
 	}
-	return message.New(decisionDomain, tenant, account, signIn.ID, string(signIn.Nonce), decide.Device, decision,
+	return message.New(decisionDomain, tenant, account, id, string(signIn.Nonce), decide.Device, decision,
 		message.Uint64(uint64(decide.Time)))
 }
 
 // FetchMessage is what a device signs to fetch its code: a DecisionMessage without the decision.
 func FetchMessage(tenant, account string, signIn *SignIn, fetch *Fetch) []byte {
-	return message.New(fetchDomain, tenant, account, signIn.ID, string(signIn.Nonce), fetch.Device,
+	return message.New(fetchDomain, tenant, account, signIn.ID+fetch.IDSuffix, string(signIn.Nonce), fetch.Device,
 		message.Uint64(uint64(fetch.Time)))
 }
 

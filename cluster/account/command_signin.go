@@ -15,6 +15,9 @@ type Begin struct {
 	Passkey *ChallengeRequest `cbor:"7,keyasint,omitempty"`
 	Service string            `cbor:"8,keyasint,omitempty"` // as in SignIn
 	Session *NewSession       `cbor:"100,keyasint,omitempty"`
+
+	// HasSecret is true if the sign-in's id gets a secret although it has a challenge. It needs LevelPermits.
+	HasSecret bool `cbor:"9,keyasint,omitempty"`
 }
 
 func (*Begin) operationName() string { return "begin-sign-in" }
@@ -51,6 +54,13 @@ func (q *Begin) fingerprint() (kind uint8, about uint64) {
 
 func (*Begin) decidesAnyName() {}
 
+// GetsSecret reports whether the client that begins the sign-in is shown a secret with its id, from LevelPermits on.
+// The others get none because something signs their id, or because they are never a step-up.
+func (q *Begin) GetsSecret() bool {
+	isSigned := q.Session != nil || (q.Passkey != nil && !q.HasSecret)
+	return !isSigned && q.Purpose != ForLegacy && q.Purpose != ForPasswordReset
+}
+
 // Cancel ends an open sign-in that was abandoned.
 type Cancel struct {
 	SignIn string `cbor:"1,keyasint"`
@@ -74,6 +84,9 @@ type Decide struct {
 	Signature []byte `cbor:"5,keyasint"` // ECDSA P-256 with SHA-256, ASN.1 DER
 	// Reason is why it wasn't allowed, if the person said so. It is signed too.
 	Reason DenyReason `cbor:"6,keyasint,omitempty"`
+	// IDSuffix follows the sign-in's id in what the device has signed. It is the id's secret, if the front-end has
+	// passed that on to the device. It needs LevelPermits.
+	IDSuffix string `cbor:"7,keyasint,omitempty"`
 }
 
 func (q *Decide) operationName() string {
@@ -85,6 +98,7 @@ func (q *Decide) operationName() string {
 
 func (q *Decide) validate(v *validation) {
 	v.checkText("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("sign-in's secret", q.IDSuffix, 0, MaxID)
 	v.checkText("device", q.Device, 1, MaxID)
 	v.checkSignature(q.Time, q.Signature)
 	v.check(int(q.Reason) < len(denyReasons) && (q.Reason == NoReason || !q.Allow), "reason",
@@ -106,12 +120,14 @@ type Fetch struct {
 	Device    string `cbor:"2,keyasint"`
 	Time      Time   `cbor:"3,keyasint"`
 	Signature []byte `cbor:"4,keyasint"`
+	IDSuffix  string `cbor:"5,keyasint,omitempty"` // as in Decide
 }
 
 func (*Fetch) operationName() string { return "fetch-code" }
 
 func (q *Fetch) validate(v *validation) {
 	v.checkText("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("sign-in's secret", q.IDSuffix, 0, MaxID)
 	v.checkText("device", q.Device, 1, MaxID)
 	v.checkSignature(q.Time, q.Signature)
 }

@@ -1,6 +1,7 @@
 package account
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -44,6 +45,8 @@ func (c *Command) FindStepUp() string {
 		return c.Suspend.SignIn
 	case c.TrustBrowser != nil:
 		return c.TrustBrowser.SignIn
+	case c.TurnOff != nil:
+		return c.TurnOff.SignIn
 	}
 	return ""
 }
@@ -59,6 +62,49 @@ func (c *Command) findSignInToFinish() string {
 		return c.VerifyBackupCode.SignIn
 	}
 	return ""
+}
+
+// findConfirmedCredential returns the id of the new authenticator or phone whose first code the command has, or "".
+func (c *Command) findConfirmedCredential() string {
+	switch {
+	case c.Verify != nil && c.Verify.Confirms:
+		return c.Verify.Device
+	case c.VerifyPhone != nil:
+		return c.VerifyPhone.Phone
+	}
+	return ""
+}
+
+// findSignInOfProof returns the id of the sign-in that is verified if the command's proof is right, or "". The sign-in
+// of a confirmation has the id of its credential: see recordConfirmation.
+func (c *Command) findSignInOfProof() string {
+	return cmp.Or(c.findSignInToFinish(), c.findConfirmedCredential())
+}
+
+// needsValidPermit reports whether a permit that has ended refuses the command. It doesn't refuse what shuts an
+// intruder out, or what has a proof of its own.
+func (c *Command) needsValidPermit() bool {
+	switch {
+	case c.Suspend != nil:
+		return c.Suspend.Lift
+	case c.ChangePassword != nil:
+		return c.ChangePassword.Security && !c.ChangePassword.FollowsReset
+	}
+	return c.addsWayIn() || c.Delete != nil || c.TurnOff != nil
+}
+
+// resumesAccount reports whether somebody asks to lift the suspension of the whole account. The directory's routine
+// reports don't count.
+func (c *Command) resumesAccount() bool {
+	if c.Resume != nil {
+		return len(c.Resume.Credentials) == 0
+	}
+	return c.Suspend != nil && c.Suspend.Lift && !c.Suspend.Directory && len(c.Suspend.listCredentials()) == 0
+}
+
+// addsWayIn reports whether the command adds a factor or an app password on the front-end's word.
+func (c *Command) addsWayIn() bool {
+	return c.addsFactorWithoutInvitation() || c.CreateAppPassword != nil
 }
 
 // findRequestedSession returns the session that the command opens if its proof is right, or nil.
@@ -151,6 +197,14 @@ func (c *Command) addsWithoutOwnersProof() bool {
 func (c *Command) addsNonPasskey() bool {
 	return c.Enrol != nil || c.AddPhone != nil || c.CreateAppPassword != nil || c.MakeBackupCodes != nil || c.TrustBrowser != nil ||
 		c.Protect != nil || c.EnrolTwoStep != nil
+}
+
+// CreatesAccount reports whether the command creates its account first, if there is none.
+func (c *Command) CreatesAccount(policy Policy) bool {
+	if c.Enrol != nil && c.Enrol.CreateAccount {
+		return policy.Level >= levelEnrolCreatesAccount
+	}
+	return c.CreateAccount && policy.Level >= LevelPermits
 }
 
 // Protecting returns the part of the command that turns two-factor protection on, alone or with a phone's code; nil:

@@ -27,6 +27,8 @@ type Verify struct {
 	// Repeat is a MAC of the code: see WrongText. A node may leave it out for a right code, if the account
 	// remembers none. Only from feature level 4 on.
 	Repeat []byte `cbor:"6,keyasint,omitempty"`
+	// Confirms is true if the code is to be the first of the unused seed in Device. It needs LevelPermits.
+	Confirms bool `cbor:"7,keyasint,omitempty"`
 }
 
 func (*Verify) operationName() string { return "verify" }

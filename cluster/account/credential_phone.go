@@ -75,10 +75,7 @@ func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	decision := saveAndRemember(next, cmd, result)
 	if phone.isFactor() {
-		decision.addNotices(cmd, Notice{
-			Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: prev.devicesToNotify(&SignIn{}),
-		})
-		decision.addNotices(cmd, prev.phoneRemovedTexts(policy, &phone, next.Time)...)
+		decision.addNotices(cmd, prev.listPhoneRemovedNotices(policy, &phone, next.Time)...)
 	}
 	return decision
 }

@@ -14,10 +14,10 @@ func dispatch(policy Policy, prev *State, cmd *Command) Decision {
 		if !cmd.isRetryOf(request) {
 			return refuseIgnoringProof(policy, prev, cmd, Conflict)
 		}
-		return Decision{Result: Result{
-			Outcome: request.Outcome, Credential: request.Credential, Replayed: true,
-			Assurance: request.Assurance, Entry: request.Entry,
-		}}
+		return repeatAnswer(request)
+	}
+	if signIn := prev.findJustFinishedSignIn(policy, cmd); signIn != nil {
+		return prev.decideSecondClick(cmd, signIn)
 	}
 
 	cmdKind := cmd.kind()
@@ -25,6 +25,9 @@ func dispatch(policy Policy, prev *State, cmd *Command) Decision {
 		if _, ok := cmdKind.(anyNameKind); !ok {
 			return logOnly(prev, cmd, verdict{outcome: NotFound, macs: cmd.macCount()})
 		}
+	}
+	if prev.isRefusedForPermit(policy, cmd) {
+		return refuseIgnoringProof(policy, prev, cmd, StepUp)
 	}
 	if prev.isRefusedAsNonPasskey(policy, cmd) {
 		return refuseIgnoringProof(policy, prev, cmd, RefusedByPolicy)
@@ -47,10 +50,18 @@ func dispatch(policy Policy, prev *State, cmd *Command) Decision {
 	if _, locked := prev.LockedAt(cmd.Time); cmd.Throttled != 0 && policy.Level >= levelModuleThrottles && !locked {
 		return refuseThrottled(prev, cmd)
 	}
-	if policy.enforcesStepUps() && prev != nil && !prev.Phantom {
+	if policy.EnforcesStepUps() && prev != nil && !prev.Phantom {
 		return prev.decideUnderChangeRules(policy, cmd)
 	}
 	return cmdKind.decide(policy, prev, cmd)
+}
+
+// repeatAnswer gives a remembered answer again. It changes nothing, and writes no log entry.
+func repeatAnswer(request *Request) Decision {
+	return Decision{Result: Result{
+		Outcome: request.Outcome, Credential: request.Credential, Replayed: true,
+		Assurance: request.Assurance, Entry: request.Entry,
+	}}
 }
 
 // isRefusedAsNonPasskey reports whether the policy requires a passkey while the command offers a different kind of
@@ -66,6 +77,8 @@ func (s *State) isRefusedAsNonPasskey(policy Policy, cmd *Command) bool {
 		signIn = s.SignIn(cmd.Enter.SignIn)
 	case cmd.VerifyBackupCode != nil:
 		signIn = s.SignIn(cmd.VerifyBackupCode.SignIn)
+	case cmd.findConfirmedCredential() != "": // like a sign-in for a change
+		return false
 	case cmd.ResetPassword != nil: // without a device, the sign-in was finished before
 		return cmd.ResetPassword.Device != ""
 	case cmd.Verify == nil && cmd.CheckBrowser == nil && cmd.CheckDevice == nil && cmd.VerifyAppPassword == nil &&

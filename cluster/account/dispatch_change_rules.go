@@ -2,20 +2,21 @@ package account
 
 import "slices"
 
-// With Policy.EnforceStepUps, the cluster applies the rules for changes that are otherwise left to front-ends. A stolen
+// These are the rules for changes. They hold for every tenant from LevelPermits on: see Policy.EnforcesStepUps. A stolen
 // session or a temporary pass then takes no factor away and opens no new way in. A request that shuts an intruder out
 // needs no step-up: a report of a loss or of a plain password change, a suspension, a veto, a device's sign-out, and
 // the removal of a browser or an app password. Acts of officers, invitations and recoveries aren't affected either.
 
-// decideUnderChangeRules decides a command about an existing account whose tenant has EnforceStepUps.
+// decideUnderChangeRules decides a command about an existing account.
 func (s *State) decideUnderChangeRules(policy Policy, cmd *Command) Decision {
 	switch {
 	case s.isForbiddenToPass(cmd), s.isGuardedChange(policy, cmd) && !s.hasProofForChangeRules(policy, cmd):
 		return s.refuseChange(policy, cmd, StepUp)
 	case s.removesLastWorkingFactor(policy, cmd):
 		return s.refuseChange(policy, cmd, LastFactor)
-	case s.losesRequiredPasskey(policy, cmd) && !s.hasProofForChangeRules(policy, cmd):
-		// If the passkey were removed, a phished code could add a "first" one.
+	case s.losesGuardedPasskey(policy, cmd) && !s.hasProofForChangeRules(policy, cmd):
+		// If the passkey were removed, a phished code could add a "first" one, and a stolen session could lock
+		// the owner out for good.
 		theft := Suspend{Credentials: []string{cmd.Lose.Device}, Stolen: true}
 		return theft.decide(policy, s, cmd)
 	}
@@ -30,7 +31,7 @@ func (s *State) refuseChange(policy Policy, cmd *Command, outcome Outcome) Decis
 	return saveAndRemember(nextState(s, cmd), cmd, refused)
 }
 
-// isGuardedChange reports whether EnforceStepUps demands a step-up for the command. Additions have their own rule, in
+// isGuardedChange reports whether the command needs a step-up. Additions have their own rule, in
 // lacksProofToAdd, so they are listed only where a passkey must be the proof.
 func (s *State) isGuardedChange(policy Policy, cmd *Command) bool {
 	switch {
@@ -46,20 +47,24 @@ func (s *State) isGuardedChange(policy Policy, cmd *Command) bool {
 		return false
 	case cmd.MakeBackupCodes != nil, cmd.DismissWarnings != nil:
 		return true
-	case cmd.Delete != nil: // without a sign-in, the deletion waits
-		return s.SignIn(cmd.Delete.SignIn) != nil
+	case cmd.Delete != nil, cmd.TurnOff != nil: // without a sign-in, they wait or are refused
+		return s.SignIn(cmd.FindStepUp()) != nil
 	}
 	return cmd.addsFactorWithoutInvitation() && !policy.OpenEnrolment
 }
 
-// losesRequiredPasskey reports whether the command reports the loss of a passkey that the policy requires. A keys-only
-// account has its own rule for that.
-func (s *State) losesRequiredPasskey(policy Policy, cmd *Command) bool {
-	if cmd.Lose == nil || s.Passkeys.Only || !s.requiresPasskeyStepUp(policy) {
+// losesGuardedPasskey reports whether the command reports the loss of a passkey that only a step-up removes. Below
+// LevelPermits, that is one that the policy requires. A keys-only account has its own rule.
+func (s *State) losesGuardedPasskey(policy Policy, cmd *Command) bool {
+	if cmd.Lose == nil || s.Passkeys.Only {
 		return false
 	}
+
 	passkey := s.Passkey(cmd.Lose.Device)
-	return passkey != nil && policy.Takes(passkey)
+	if passkey == nil {
+		return false
+	}
+	return policy.Level >= LevelPermits || (s.requiresPasskeyStepUp(policy) && policy.Takes(passkey))
 }
 
 // isForbiddenToPass reports whether the command names a sign-in with the temporary pass as its step-up, and does more

@@ -14,6 +14,7 @@
 //     account. A seed is the secret of a trusted device or of an authenticator: the type [Credential].
 //   - A proof is a demonstration of a second factor: a right code, signature or token. A step-up is a recent proof that
 //     authorises a change to the account.
+//   - A permit is the value that lets a user in, and a mark is what a front-end remembers of an account: see PERMITS.md.
 //   - Two-step verification is the older scheme. It has its own phones, codes and commands, so a rule about phones or
 //     proofs usually has a second place in the files with "twostep" in their names.
 //   - A phantom is the record of a name without an account. It answers like an account, to prevent user enumeration.
@@ -68,6 +69,8 @@
 //	state_warnings.go      warnings of a break-in, and whether the account is at risk
 //	state_origins.go       the places and browsers of sign-ins
 //	state_requests.go      the answers that an account remembers for retries
+//	state_standing.go      whether the account has had a factor, and the Mark that a front-end keeps of that
+//	state_permit.go        Permit, and what a sign-in remembers for a double click
 //	state_keys.go          the versions of the keys behind codes and MACs
 //
 // The room policy has a tenant's settings, with their validation and their defaults.
@@ -93,7 +96,7 @@
 //	command_decision.go      Decision and Result
 //	command_notice.go        Notice and its kinds
 //	command_containment.go   Suspend, ReportDirectory, DismissWarnings
-//	command_account.go       Create, Delete, Classify, SetPerson, LinkPerson
+//	command_account.go       Create, Delete, TurnOff, Classify, SetPerson, LinkPerson
 //	command_managed.go       Manage, Invite, ReturnMail, Reset, IssuePass, InviteToAdd, Resume
 //	command_protection.go    Protect, Unprotect
 //	command_twostep.go       EnrolTwoStep, EndTwoStep, MakeRecoveryKey, SendTwoStep, VerifyTwoStep
@@ -122,6 +125,8 @@
 //	question_methods.go   Which methods, devices and phones does a sign-in offer? Which decoys does a phantom offer?
 //	question_rules.go     Do the access rules refuse this proof?
 //	question_session.go   Is this session still valid?
+//	question_verdict.go   Is this user's password enough? What is their next mark?
+//	question_permit.go    Is this permit still valid? Which does a sign-in or a change give?
 //	question_veto.go      Which of the owner's links work?
 //
 // The room effect has the changes that several commands make.
@@ -146,11 +151,13 @@
 // reports of a loss into a suspension. It precedes the other commands because three of them pass an Enrol through it.
 //
 //	dispatch.go               retries, unknown names, and proofs or additions that the account or the policy rules out
-//	dispatch_change_rules.go  the rules of Policy.EnforceStepUps
+//	dispatch_change_rules.go  which changes need a step-up, and that the last working factor stays
+//	dispatch_double_click.go  the second click of a double click
 //
 // The room account has the commands about the account as a whole.
 //
 //	account.go             Create, Delete, Classify; SetPerson and LinkPerson, which link it to a user
+//	account_turnoff.go     TurnOff
 //	account_invitation.go  Invite, ReturnMail, and whether an invitation's token works
 //	account_officers.go    what officers approve: Reset, IssuePass, InviteToAdd, Resume; and Manage
 //	account_protection.go  Protect, Unprotect
@@ -200,6 +207,7 @@
 //	apply_inherited.go       a new credential counts as the method that added it
 //	apply_bookkeeping.go     times of last use, used invitations, and the marks of managed, suspended and at-risk accounts
 //	apply_notices.go         the details of notices
+//	apply_permits.go         the account's standing, the sign-in of a confirmation, and the first click
 //	apply_sessions.go        an accepted proof opens its sessions
 //	apply_applications.go    the list of the applications that a user is signed in to
 //	apply_logouts.go         which of them are logged out
@@ -238,8 +246,8 @@
 //     effect_codes.go, and a two-step phone in signin_twostep.go. Whether that needs a step-up is in question_stepup.go,
 //     except that backup codes always do.
 //   - A factor is removed: credential_removal.go, credential_phone.go, credential_device.go, credential_browser.go,
-//     account_twostep.go and account_protection.go; several at once in account_officers.go, account_password.go and
-//     account_grant.go. Whether that has to wait is in question_stepup.go.
+//     account_twostep.go and account_protection.go; several at once in account_officers.go, account_password.go,
+//     account_turnoff.go and account_grant.go. Whether that has to wait is in question_stepup.go.
 //   - A credential is suspended: containment_suspension.go, account_password.go and account_veto.go.
 //   - Sessions, browsers or app passwords are revoked after an event: the table in containment.go.
 //

@@ -231,3 +231,11 @@ func (s *State) backupCodesNotice(kind NoticeKind) Notice {
 func (s *State) twoStepNotice(kind NoticeKind) Notice {
 	return Notice{Kind: kind, Devices: s.devicesToNotify(&SignIn{})}
 }
+
+// listPhoneRemovedNotices returns the notice that a confirmed phone was removed, and the text messages about it.
+func (s *State) listPhoneRemovedNotices(policy Policy, phone *Phone, now Time) []Notice {
+	removed := Notice{
+		Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: s.devicesToNotify(&SignIn{}),
+	}
+	return append([]Notice{removed}, s.phoneRemovedTexts(policy, phone, now)...)
+}

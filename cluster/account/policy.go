@@ -35,11 +35,17 @@ type Policy struct {
 	LogPolicy
 	AccessPolicy
 	// SignedStepUps accepts a sign-in as the step-up for a change only with a signature of its session's key, or a
-	// passkey's approval of that change: see isStepUpBorrowed.
+	// passkey's approval of that change: see isStepUpBorrowed. From LevelPermits on, it decides nothing.
 	SignedStepUps bool `cbor:"118,keyasint,omitempty" json:"signed_step_ups,omitempty"`
-	// EnforceStepUps makes the cluster apply the rules for changes in dispatch_change_rules.go. It needs
-	// levelEnforcedStepUps.
+	// EnforceStepUps makes the cluster apply the rules for changes in dispatch_change_rules.go, at
+	// levelEnforcedStepUps. From LevelPermits on, they hold for every tenant.
 	EnforceStepUps bool `cbor:"119,keyasint,omitempty" json:"enforce_step_ups,omitempty"`
+	// SecondFactor is SecondFactorRequired or SecondFactorOptional. It needs LevelPermits, and is empty in older
+	// policies: ask RequiresSecondFactor.
+	SecondFactor string `cbor:"120,keyasint,omitempty" json:"second_factor,omitempty"`
+	// CaseSensitiveNames lets accounts have names that differ only in case. The node applies it; no transition reads
+	// it. It needs LevelPermits.
+	CaseSensitiveNames bool `cbor:"121,keyasint,omitempty" json:"case_sensitive_names,omitempty"`
 	// FoldNames makes names that differ only in case or width one account. The node applies it; no transition reads it.
 	FoldNames bool           `cbor:"54,keyasint,omitempty" json:"fold_names,omitempty"`
 	Recovery  RecoveryPolicy `cbor:"34,keyasint,omitzero" json:"recovery,omitzero"`
@@ -81,7 +87,8 @@ func (p Policy) Validate() error {
 		return fmt.Errorf("removal_days: must be at most %d", MaxRecoveryDays)
 	}
 
-	return errors.Join(p.SignInPolicy.validate(), p.EnrolmentPolicy.validate(), p.Recovery.validate(), p.ManagedPolicy.validate(),
+	return errors.Join(p.validateSecondFactor(), p.SignInPolicy.validate(), p.EnrolmentPolicy.validate(),
+		p.Recovery.validate(), p.ManagedPolicy.validate(),
 		p.PasskeyPolicy.validate(), p.WebPolicy.validate(), p.LogPolicy.validate(), p.validateOfficerOrigins(),
 		p.validateRules(), p.validateWaiver())
 }
@@ -133,7 +140,31 @@ func orDefaultCapped[T ~uint8 | ~uint16](n T, otherwise, most int) int {
 	return min(int(n), most)
 }
 
-func (p Policy) enforcesStepUps() bool { return p.EnforceStepUps && p.Level >= levelEnforcedStepUps }
+// EnforcesStepUps reports whether the rules in dispatch_change_rules.go hold. Level must be set.
+func (p Policy) EnforcesStepUps() bool {
+	return p.Level >= LevelPermits || (p.EnforceStepUps && p.Level >= levelEnforcedStepUps)
+}
+
+// The values of Policy.SecondFactor. They are stored and signed: never change one.
+const (
+	SecondFactorRequired = "required"
+	SecondFactorOptional = "optional"
+)
+
+func (p Policy) validateSecondFactor() error {
+	switch {
+	case p.SecondFactor == SecondFactorOptional && p.EnrolUntil != 0:
+		return errors.New("second_factor: must be required in a tenant with enrol_until")
+	case p.SecondFactor != "" && p.SecondFactor != SecondFactorOptional && p.SecondFactor != SecondFactorRequired:
+		return errors.New("second_factor: must be required or optional")
+	}
+	return nil
+}
+
+// RequiresSecondFactor reports whether a user without a factor is refused. An enrolment grace period implies that.
+func (p Policy) RequiresSecondFactor() bool {
+	return p.SecondFactor == SecondFactorRequired || p.EnrolUntil != 0
+}
 
 // LogPolicy says what auditors can learn about a tenant's people. Package machine applies it. It needs feature level 6.
 type LogPolicy struct {

@@ -124,3 +124,19 @@ func (s *State) needsRepeatMAC(policy Policy, repeat []byte, matches []Match) bo
 	isAcceptable := func(m Match) bool { return s.Acceptable(m, "") }
 	return policy.Level >= levelSpentCodeCountsOnce && len(repeat) == 0 && !slices.ContainsFunc(matches, isAcceptable)
 }
+
+// CheckConfirmation returns Done unless the attempt is to confirm a seed that awaits no first code. The node compares
+// nothing then. s may be nil.
+func (s *State) CheckConfirmation(q *Verify) Outcome {
+	if !q.Confirms {
+		return Done
+	}
+
+	switch seed := s.Find(q.Device); {
+	case seed == nil:
+		return NotFound
+	case seed.isFactor():
+		return Exists
+	}
+	return Done
+}

@@ -33,9 +33,13 @@ func (s *State) hasFreshPasskeyProof(signInID string, within, now Time) bool {
 		s.Passkey(signIn.By) != nil && !s.isSuspended(signIn.By)
 }
 
-// hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a
-// recent second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
-func (s *State) hasPhoneVerifiedSince(since Time) bool {
+// hasPhoneAsProof reports whether the confirmation of a phone counts as the command's second-factor proof. Adding the
+// phone needed such a proof too, unless the account had no factor. From LevelPermits on, only the command that has the
+// phone's code counts. Before, any command did if a usable phone was confirmed after the given time.
+func (s *State) hasPhoneAsProof(policy Policy, cmd *Command, since Time) bool {
+	if policy.Level >= LevelPermits {
+		return cmd.VerifyPhone != nil
+	}
 	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarredByAccount(p.ID) })
 }
 
@@ -74,7 +78,7 @@ func (s *State) hasDeliberateProof(policy Policy, cmd *Command, signInID string)
 		s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
-// hasProofForChangeRules reports whether the command names the fresh proof that Policy.EnforceStepUps demands. A
+// hasProofForChangeRules reports whether the command names the fresh proof that dispatch_change_rules.go demands. A
 // sign-in of any purpose will do, but it must be a passkey's if the account has one that the policy requires.
 func (s *State) hasProofForChangeRules(policy Policy, cmd *Command) bool {
 	signInID, within, now := cmd.FindStepUp(), policy.maxProofAge(), committedTime(s, cmd)

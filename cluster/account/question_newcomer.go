@@ -7,25 +7,38 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
-// No field says for every account that it once had a factor. Any account stays closed during the wait after its last
-// factor was removed. Only a managed one remembers for longer, in Management.HadFactor.
+// An account remembers in Standing.HadFactor that it had a factor, so its password isn't enough again. It stays closed
+// to a new first factor during the wait after it lost its last one. A managed account stays closed for longer, by
+// Management.HadFactor.
 
-// HadFactor reports whether the account has a factor, or is still closed because it had one. It ignores OpenEnrolment.
-// Otherwise, each account that was reset or emptied would look like a newcomer's during an import.
+// HadFactor reports whether the account has a factor, or had one and didn't turn two-factor off.
 func (s *State) HadFactor(policy Policy, at Time) bool {
+	return s.isClosedToEnrolment(policy, at) || (policy.Level >= LevelPermits && s.remembersFactor())
+}
+
+// remembersFactor reports whether the account has recorded that it had a factor. An account from before LevelPermits
+// shows that only if it has lost its last factor without a proof, and still lists it.
+func (s *State) remembersFactor() bool {
+	listsFormerFactor := len(s.Enrolment.Lost) > 0 || s.BackupCodes.Added != 0
+	return s.Standing.HadFactor || (s.Removable != 0 && listsFormerFactor)
+}
+
+// isClosedToEnrolment reports whether adding a factor needs a proof. It ignores OpenEnrolment. Otherwise, each account
+// that was reset or emptied would look like a newcomer's during an import.
+func (s *State) isClosedToEnrolment(policy Policy, at Time) bool {
 	policy.OpenEnrolment = false
 	return !s.Invitable(policy, at)
 }
 
 // Invitable reports whether a client with the role enroller may invite the owner to enrol, without the approval of
 // officers. The account must have no factor, and must be allowed to add its first one without a proof. It is the
-// opposite of HadFactor, except that OpenEnrolment opens every account without a factor.
+// opposite of isClosedToEnrolment, except that OpenEnrolment opens every account without a factor.
 func (s *State) Invitable(policy Policy, at Time) bool {
 	return !s.hasFactor() && !s.lacksProofToAdd(policy, &Command{Time: at, Strict: true}, "")
 }
 
 // hasFactorOrRemovalWait reports whether the account has a factor, or has lost its last one so recently that it is
-// still closed. Unlike HadFactor, it ignores what a managed account remembers.
+// still closed. Unlike isClosedToEnrolment, it ignores what a managed account remembers.
 func (s *State) hasFactorOrRemovalWait(at Time) bool { return s.hasFactor() || at < s.Removable }
 
 // needsOfficerReset reports whether an employer-owned account has lost all its factors, so that only a reset that

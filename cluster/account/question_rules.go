@@ -51,6 +51,11 @@ func (p AccessPolicy) RefusesEveryProof(choice *RuleChoice) bool {
 	return p.refusesProof(choice, ruledProof{})
 }
 
+// RefusesPasswordAlone reports whether one of the chosen rules denies access, or demands a method. choice may be nil.
+func (p AccessPolicy) RefusesPasswordAlone(choice *RuleChoice) bool {
+	return p.refusesProof(choice, ruledProof{method: methodWaived})
+}
+
 // allowsNoCode reports whether the chosen rules refuse every kind of code. choice may be nil.
 func (p AccessPolicy) allowsNoCode(choice *RuleChoice) bool {
 	return !slices.ContainsFunc([]string{methodOTP, methodPhone, methodBackupCode}, func(method string) bool {

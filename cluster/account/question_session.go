@@ -17,15 +17,19 @@ func (s *State) IsSessionValid(policy Policy, session *Session, now Time) bool {
 	if session.WaivedFor != "" {
 		return now < session.Expires && session.Generation == s.waiverGeneration(policy, session.WaivedFor, now)
 	}
-	if browser := s.Browser(session.Credential); browser != nil &&
-		browser.TrustedUntil(policy.BrowserPolicy, now) == 0 {
-		return false
-	}
-	if session.Credential == PassID && !s.Pass.IsOpen(now) {
+	if s.hasCredentialRunOut(policy, session.Credential, now) {
 		return false
 	}
 	return now < session.Expires && session.Generation != "" &&
 		session.Generation == s.ProofGeneration(session.Credential)
+}
+
+// hasCredentialRunOut reports whether the credential is a browser or a temporary pass whose time is over.
+func (s *State) hasCredentialRunOut(policy Policy, credential string, now Time) bool {
+	if browser := s.Browser(credential); browser != nil {
+		return browser.TrustedUntil(policy.BrowserPolicy, now) == 0
+	}
+	return credential == PassID && !s.Pass.IsOpen(now)
 }
 
 // hasValidSession reports whether any key of the session with this id is valid at the state's time.

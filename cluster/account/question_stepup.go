@@ -10,9 +10,8 @@ import (
 // could add a device and then allow any sign-in with it, or add a phone whose codes let them add a device.
 //
 // An account without a factor may add its first one without a proof. The exception is the waiting period after its last
-// factor was removed: see startWaitIfNoFactor. A phone that was verified recently counts as a proof, as it does for
-// turning two-factor protection on, so that people can set up a phone and then a device. No key signs such a proof, so
-// it doesn't count if Policy.SignedStepUps is set.
+// factor was removed: see startWaitIfNoFactor. The code of a first phone is a proof for the device that comes with it:
+// see hasPhoneAsProof.
 func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bool {
 	if covered := s.hasPasskeyApproval(policy, cmd, signInID); covered || s.Passkeys.Only {
 		return !covered
@@ -21,7 +20,8 @@ func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bo
 	owned := s.Enrolment.Mode == TwoFactor || s.Enrolment.Mode == TwoStep ||
 		slices.ContainsFunc(s.Credentials, func(k Credential) bool { return k.Kind == Device })
 	if !owned && cmd.Strict {
-		owned = s.hasFactorOrRemovalWait(at) && (policy.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
+		needsSignature := policy.SignedStepUps && policy.Level < LevelPermits
+		owned = s.hasFactorOrRemovalWait(at) && (needsSignature || !s.hasPhoneAsProof(policy, cmd, at-within))
 	}
 	return (owned || s.needsOfficerReset(policy, at)) && !policy.OpenEnrolment && !s.hasFreshProof(signInID, within, at)
 }
@@ -50,16 +50,31 @@ func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
 	switch stepUp := s.SignIn(cmd.FindStepUp()); {
 	case policy.Level < levelSessions || stepUp == nil || stepUp.End != Verified:
 		return false
-	case cmd.Suspend != nil && !policy.enforcesStepUps(): // it needs no step-up then
+	case cmd.Suspend != nil && !policy.EnforcesStepUps(): // it needs no step-up then
 		return false
 	case stepUp.Session != nil:
 		return !ed25519.Verify(stepUp.Session.Key, StepUpMessage(stepUp.ID), cmd.StepUpSignature)
+	case policy.Level >= LevelPermits:
+		return !s.isSendersSignIn(policy, cmd, stepUp)
 	case policy.SignedStepUps && cmd.ResetPassword == nil:
 		// ResetPassword is exempt, because its sign-in has no session key.
 		return stepUp.Purpose == ForLegacy || !s.hasPasskeyApproval(policy, cmd, stepUp.ID)
 	default:
 		return stepUp.Purpose == ForLegacy
 	}
+}
+
+// isSendersSignIn reports whether a command shows that a verified sign-in without a session's key is its sender's own.
+func (s *State) isSendersSignIn(policy Policy, cmd *Command, signIn *SignIn) bool {
+	switch {
+	case signIn.Purpose == ForLegacy, signIn.IsFinishedElsewhere:
+		return false
+	case cmd.ResetPassword != nil: // the same request has finished the sign-in
+		return true
+	case cmd.Permit != nil: // a retry has the permit that its first try has ended
+		return cmd.Permit.SignIn == signIn.ID && (s.IsPermitValid(policy, *cmd.Permit, cmd.Time) || s.Repeats(cmd))
+	}
+	return cmd.HasStepUpSecret || signIn.Client == digest(cmd.Actor) || s.hasPasskeyApproval(policy, cmd, signIn.ID)
 }
 
 // mustWaitToRemove reports whether the removal of the account, or of its last factor, has to be delayed: nobody has

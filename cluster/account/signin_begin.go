@@ -62,6 +62,10 @@ func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if q.Passkey != nil && policy.HasPasskeys() {
 		signIn.Challenge = next.newChallenge(cmd, q)
 	}
+	hasBareID := q.Passkey != nil && q.Session == nil && !q.HasSecret && q.Purpose != ForPasswordReset
+	if policy.Level >= LevelPermits && hasBareID {
+		signIn.Client = digest(cmd.Actor)
+	}
 
 	if prev.Phantom {
 		return decision // nobody to tell

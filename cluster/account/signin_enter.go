@@ -118,7 +118,8 @@ func (q *Enter) completeSignIn(
 		signIn := next.endSignIn(i, Verified, by)
 		signIn.Invited = policy.Level >= levelPasskeysWait && by == prev.Invitation.Credential
 		// the code was typed elsewhere, so the holder of the key has proved nothing
-		if policy.SignedStepUps && q.Combined {
+		signIn.IsFinishedElsewhere = q.Combined && policy.Level >= LevelPermits
+		if signIn.IsFinishedElsewhere || (q.Combined && policy.SignedStepUps) {
 			signIn.Session = nil
 		}
 		// so a receipt proves this sign-in, whatever finished it

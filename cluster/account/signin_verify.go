@@ -1,6 +1,9 @@
 package account
 
 func (q *Verify) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if refusal := prev.CheckConfirmation(q); refusal != Done {
+		return refuseIgnoringProof(policy, prev, cmd, refusal)
+	}
 	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}

@@ -69,6 +69,8 @@ type State struct {
 
 	Risk Risk `cbor:"60,keyasint,omitzero"`
 
+	Standing Standing `cbor:"61,keyasint,omitzero"`
+
 	// Sessions holds the account's sessions, which are stored in a separate record. Read them before a command that
 	// NeedsSessions, and store Decision.Sessions.
 	Sessions Sessions `cbor:"-"`

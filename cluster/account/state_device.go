@@ -139,3 +139,9 @@ func (s *State) recordLostDevice(lost LostDevice) {
 	lost.At = s.Time
 	s.Enrolment.Lost = append(slices.Clone(kept), lost)
 }
+
+// IsSignedByDevice reports whether the account has this device, and its key has signed the message. s may be nil.
+func (s *State) IsSignedByDevice(id string, message, signature []byte) bool {
+	device := s.Find(id)
+	return device != nil && device.hasSigned(message, signature)
+}

@@ -47,6 +47,9 @@ type Tightenings struct {
 
 	Waivers uint32 `cbor:"110,keyasint,omitempty"` // any change of a waiver
 
+	// Passwords counts how often a second factor became required.
+	Passwords uint32 `cbor:"61,keyasint,omitempty"`
+
 	// Recoveries counts how often recoveries were turned off. The state machine counts them, from LevelContainment on.
 	Recoveries uint32 `cbor:"60,keyasint,omitempty"`
 }

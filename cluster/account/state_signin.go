@@ -46,6 +46,15 @@ type SignIn struct {
 	Invited bool `cbor:"51,keyasint,omitempty"`
 	// HasOutlivedFactor is true if the sign-in has authorised the removal of its own factor: see findStepUpOfRemoval.
 	HasOutlivedFactor bool `cbor:"52,keyasint,omitempty"`
+	// The next three are set from LevelPermits on.
+
+	// Client is a digest of the client that began the sign-in, if its id has no secret because a passkey signs it.
+	Client uint64 `cbor:"53,keyasint,omitempty"`
+	// IsFinishedElsewhere is true if its code was typed after a password, such as at a VPN. Whoever began the sign-in
+	// has proved nothing then.
+	IsFinishedElsewhere bool       `cbor:"54,keyasint,omitempty"`
+	FirstClick          FirstClick `cbor:"55,keyasint,omitzero"`
+
 	// Limits are the methods that the access rules refuse for this sign-in.
 	Limits MethodLimits `cbor:"110,keyasint,omitzero"`
 	// LimitingRules names the rules behind Limits.Refused, for the log.
@@ -174,6 +183,11 @@ func (x *SignIn) Code(channel string) (n uint32) {
 
 // Prover is the id of the credential whose proof has finished a verified sign-in.
 func (x *SignIn) Prover() string { return credentialOfChannel(x.By) }
+
+// awaitsSecondClick reports whether the sign-in was finished so recently that the same proof gets the same answer.
+func (x *SignIn) awaitsSecondClick(now Time) bool {
+	return len(x.FirstClick.ProofMAC) > 0 && now-x.Ended < DoubleClickWithin
+}
 
 // endTime is when a sign-in that isn't open ended or expired.
 func (x *SignIn) endTime() Time {

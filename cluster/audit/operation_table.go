@@ -45,6 +45,7 @@ var operations = map[string]Operation{
 	"report-device-lost":    {Kind: KindReset, Words: "Remove a device that was lost"},
 	"reset-account":         {Kind: KindReset, Words: "Reset the account's factors"},
 	"turn-off-protection":   {Kind: KindReset, Words: "Turn two-factor protection off"},
+	"turn-off-two-factor":   {Kind: KindReset, Words: "Turn two-factor off"},
 	"turn-off-two-step":     {Kind: KindReset, Words: "Turn two-step verification off"},
 	"unlock-account":        {Kind: KindReset, Words: "Unlock the account"},
 

@@ -125,7 +125,8 @@ func (s *trailedSession) isEndedBy(e *Entry) bool {
 	switch e.Operation {
 	case OpEndSession:
 		return e.Subject == s.id || e.Subject == AllSessions
-	case "suspend-account", "reset-account", "delete-account", "redeem-recovery", "redeem-password-reset":
+	case "suspend-account", "reset-account", "delete-account", "turn-off-two-factor",
+		"redeem-recovery", "redeem-password-reset":
 		return true
 	case "change-password", "change-password-for-security": // the session that makes the change goes on
 		return s.signIn == "" || e.FindDetail(DetailStepUp) != s.signIn

@@ -72,7 +72,8 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if policy.FingerprintKey, err = s.FingerprintKey(); err != nil {
 		return account.Decision{}, err
 	}
-	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) &&
+	mayCreate := cmd.Create != nil || cmd.Enrol != nil || cmd.CreateAccount
+	if level.Number >= levelFoldedNames && policy.FoldNames && mayCreate &&
 		(accountState == nil || accountState.Phantom) {
 		if policy.Twin, err = s.isOtherSpellingOfAccount(cmd.Tenant, cmd.Account); err != nil {
 			return account.Decision{}, err
@@ -252,7 +253,7 @@ func (c *accountCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 // canRemoveSeeds reports whether a command may take credentials away.
 func canRemoveSeeds(cmd *account.Command) bool {
 	return cmd.Remove != nil || cmd.Delete != nil || cmd.Lose != nil || cmd.ChangePassword != nil ||
-		cmd.RedeemGrant != nil || cmd.EndTrust != nil && cmd.EndTrust.Device != ""
+		cmd.TurnOff != nil || cmd.RedeemGrant != nil || cmd.EndTrust != nil && cmd.EndTrust.Device != ""
 }
 
 // prefixesToErase lists the key prefixes under which an erased account may have left data: its record, its settings

@@ -68,8 +68,13 @@ func prepareIndexes(tx Tx, cmd *account.Command, decision *account.Decision) (wr
 	if decision.Erase && err == nil {
 		keepName, err = prepareKeptName(tx, Listed{cmd.Tenant, cmd.Account, old}, cmd.Time)
 	}
+	countErasure := func() {}
+	if decision.Erase && err == nil {
+		countErasure, err = prepareErasureCount(tx, cmd.Tenant, cmd.Account)
+	}
 
 	return func() {
+		countErasure()
 		keepName()
 		eraseAlias()
 		eraseProposals()

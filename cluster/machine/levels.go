@@ -39,7 +39,8 @@ import (
 //	   applications out. New backup codes end what the old ones have authorised, and the first factor ends all that
 //	   needed no proof. A tenant can enforce step-ups. Officers sign a support case. The state records
 //	   the use of operators' keys, and which nodes write backups off the nodes
-//	10 has the rules of level 9
+//	10 step-ups are enforced for every tenant, and need the sign-in's secret or a permit. An account remembers that it
+//	   had a factor until two-factor is turned off. A tenant says whether a second factor is required
 //
 // Only a test changes it, to have the program of the last release.
 var Known uint32 = account.NewestLevel

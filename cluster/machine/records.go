@@ -33,6 +33,7 @@ const (
 	keyUsePrefix       = "c/key-use/"       // c/key-use/<SHA-256 of an operator's key>
 
 	tighteningsPrefix  = "c/tightenings/"  // c/tightenings/<tenant>
+	erasuresPrefix     = "c/erasures/"     // c/erasures/<tenant>\x00<16 bits of the hash of a name>
 	safeLabelPrefix    = "c/safe/"         // c/safe/<SHA-256 of the safe's key, PKIX DER>
 	acknowledgedPrefix = "c/acknowledged/" // c/acknowledged/<SoftwareModule.Name>
 

@@ -50,7 +50,11 @@ type Caller struct {
 	Claims   account.Claims      // of one request
 	Rules    *account.RuleChoice // of one request
 
-	StepUpSignature string // of one request too: see account.Command
+	// These are of one request too: see account.Command.
+	StepUpSignature string
+	HasStepUpSecret bool
+	Permit          *account.Permit
+	ProofMAC        string
 }
 
 // Command starts a command about one of the caller's accounts: all but its kind is filled in. Requests with the same
@@ -71,6 +75,7 @@ func (n *Node) newCommand(c Caller, idempotencyKey, name string) (*account.Comma
 	return &account.Command{
 		Time:   n.Time(),
 		Tenant: c.Tenant, Account: name, Actor: c.Identity, Claims: c.Claims, Rules: c.Rules, StepUpSignature: []byte(c.StepUpSignature),
+		HasStepUpSecret: c.HasStepUpSecret, Permit: c.Permit, ProofMAC: []byte(c.ProofMAC),
 		Request: audit.RequestID(c.Identity, idempotencyKey),
 		Salt:    salt,
 		Node:    n.NodeID, Module: n.Pool.Info().Serial,

@@ -62,6 +62,7 @@ func (n *Node) listStartTasks() []Task {
 func (n *Node) listTasks() []Task {
 	return []Task{
 		{Name: "logging the node's start", Run: n.logKeysInstalled},
+		{Name: "deriving the key for permits", Run: n.derivePermitKey},
 		{Name: "updating Raft's members", Run: n.reconcileRaftMembers, IsLong: true},
 		{Name: "pruning the log's files", Run: n.pruneLogFiles, IsLong: true},
 		{Name: "deleting old log entries", Run: n.expireLogEntries, IsLong: true},

@@ -131,6 +131,7 @@ type Node struct {
 	nextSealCount  time.Time    // of countOldSeals's goroutine alone
 
 	installed   installedKeys
+	permitKeys  permitKeys
 	rootReports rootReportQueue
 	leftovers   leftoverCensus
 
