@@ -22,6 +22,9 @@ import (
 // maxAnswer is the size of the largest answer in bytes: a page of the log.
 const maxAnswer = 64 << 20
 
+// userAgent tells nodes that this isn't the client of release 1.11, which has Go's own.
+const userAgent = "Strongroom"
+
 type call struct {
 	began time.Time // zero if the call may take long at a healthy node
 
@@ -292,6 +295,16 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	if ctx.Value(passwordVerifiedContext{}) != nil {
 		r.Header["Password-Verified"] = []string{"true"}
 	}
+	if ctx.Value(withoutOwnerContext{}) != nil {
+		r.Header[wire.WithoutOwnerHeader] = []string{"true"}
+	}
+	if ctx.Value(evenIfSuspendedContext{}) != nil {
+		r.Header[wire.EvenIfSuspendedHeader] = []string{"true"}
+	}
+	if c.config.KnownAccountsOnly && k.header == nil { // a forwarded request says that for itself
+		r.Header[wire.KnownAccountsOnlyHeader] = []string{"true"}
+	}
+	r.Header["User-Agent"] = []string{userAgent}
 	if rules, _ := ctx.Value(rulesContext{}).(string); rules != "" {
 		r.Header["Access-Rules"] = []string{rules}
 	}

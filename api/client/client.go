@@ -65,6 +65,9 @@ type Config struct {
 	// HTTP1 uses a pool of HTTP/1.1 connections instead of one HTTP/2 connection a node: about a quarter less
 	// processor time for a busy front-end, at a connection for each concurrent request. It has no pings.
 	HTTP1 bool
+	// KnownAccountsOnly has a name without an account answered with the problem not-found. Without it, a suspension, a
+	// password change and a first credential create the account. Set it in a tool whose users type names.
+	KnownAccountsOnly bool
 }
 
 // Validate reports everything that is wrong.
@@ -205,6 +208,21 @@ type passwordVerifiedContext struct{}
 // different wrong codes, the cluster then warns the owner. Don't use it where a stranger can get as far as the code.
 func WithPasswordVerified(ctx context.Context) context.Context {
 	return context.WithValue(ctx, passwordVerifiedContext{}, true)
+}
+
+type withoutOwnerContext struct{}
+
+// WithoutOwner says that support deletes an account, or turns its two-factor off, without a proof of its owner. That
+// begins a wait, in which the owner can stop it.
+func WithoutOwner(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutOwnerContext{}, true)
+}
+
+type evenIfSuspendedContext struct{}
+
+// EvenIfSuspended lets a deletion remove a suspended account. Its suspension ends with it.
+func EvenIfSuspended(ctx context.Context) context.Context {
+	return context.WithValue(ctx, evenIfSuspendedContext{}, true)
 }
 
 // LogResource reads a file of a tree of the log, named as C2SP tlog-tiles does: "checkpoint", "tile/0/x001/067",

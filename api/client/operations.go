@@ -8,18 +8,30 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// BeginSignIn begins a sign-in. You have checked the password. You get the notice sign_in.begun with the ids of the
-// trusted devices: push it to them. They prompt their owner. If the device or browser is trusted already, add its
-// proof: `signed`, or `browser` with `browser_token`. If the proof is right, the state is trusted: let the user in,
-// unless renamed is set. If the proof is wrong, the sign-in waits for a code. Nodes don't remember challenges, so the
-// same signature is right again. Take the challenge from your own session, never from the device, and use it once. With
-// passkey, the response contains the options for the browser. Compute their challenge yourself before you pass them on.
-// An account has at most eight open sign-ins, and two for a password reset. One more cancels the oldest of the purpose
-// that has the most. Devices are notified of at most five sign-ins in ten minutes that nobody allows, denies or
-// finishes. Two of them can be password resets. Cancelling a sign-in doesn't answer it. The account lists further
-// sign-ins, and a device can allow them.
+// BeginSignIn begins a sign-in. You have checked the password. Send the user's mark, and the cluster decides. With
+// permit, let the user in. With id, ask for a code. These problems refuse the user: suspended, enrolment-needed,
+// no-working-factor, behind-mark, renamed and name-differs-by-case. Without mark, the sign-in asks for a code, and
+// doesn't reveal whether the account exists. You get the notice sign_in.begun with the ids of the trusted devices: push
+// it to them. They prompt their owner. If the device or browser is trusted already, add its proof: `signed`, or
+// `browser` with `browser_token`. If the proof is right, the state is trusted, and the response has a permit. If the
+// proof is wrong, the sign-in waits for a code. Nodes don't remember challenges, so the same signature is right again.
+// Take the challenge from your own session, never from the device, and use it once. With passkey, the response contains
+// the options for the browser. Compute their challenge yourself before you pass them on. An account has at most eight
+// open sign-ins, and two for a password reset. One more cancels the oldest of the purpose that has the most. Devices
+// are notified of at most five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can be
+// password resets. Cancelling a sign-in doesn't answer it. The account lists further sign-ins, and a device can allow
+// them.
 func (c *Client) BeginSignIn(ctx context.Context, account string, r wire.NewSignIn) (*wire.SignIn, error) {
 	return ask[wire.SignIn](ctx, c, "POST", "/v1/accounts/{account}/sign-ins", r, account)
+}
+
+// CheckPermit checks whether a session may go on. Call it for each request of a signed-in user, and go on only after
+// the status 204. After the problem permit-ended, sign the user out. The check changes nothing, writes no log entry,
+// and doesn't use the hardware. A permit has no lifetime of its own. It ends with a new password, a suspension, the
+// removal of its credential, the end of all sessions, a policy that refuses its method, and a restore. One from the
+// password alone also ends with the first factor.
+func (c *Client) CheckPermit(ctx context.Context, account string, r wire.PermitCheck) error {
+	return c.do(ctx, "POST", "/v1/accounts/{account}/permit-checks", r, nil, account)
 }
 
 // GetSignIn reads a sign-in, or waits for a decision. With wait, the response comes when the owner has decided, or
@@ -49,23 +61,23 @@ func (c *Client) ReportRefusal(ctx context.Context, account string, r wire.Refus
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/refusals", r, account)
 }
 
-// Verify verifies a code, a passkey or another proof. Send exactly one proof. Let the user in only if the outcome is
-// accepted, without renamed. If you have begun a sign-in, the response must also have proof: otherwise sign_in was
-// missing, and the owner's Don't Allow hasn't counted. A wrong code counts towards the lockout: after 33 wrong codes of
-// six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A name
-// without an account is answered like one with an account, and no proof is right for it. The same wrong code counts
-// once until the next correct one. Passkeys, app passwords, backup codes and trusted browsers can't be guessed: wrong
-// ones don't count, and correct ones work on a locked account. If a tenant has many wrong codes, an attacker may be
-// guessing at many accounts. Then wrong codes are answered after 2 seconds, and so is the first correct one after a
-// wrong one. A code works once in the whole cluster. These proofs can be sent again: an app password, a recovery key,
-// and a signature over the same challenge. So generate a new challenge for each request, and accept no signature over
-// another one. For some minutes after a restore, codes of apps and devices get the outcome too_soon, right or wrong.
-// That doesn't count as a failure. If you began a sign-in, always send its id in `sign_in`. Without it, the code is
-// checked on its own, and a denial by the owner doesn't count. Two proofs have the outcome done instead of accepted,
-// because nobody has checked a password. For password_and_code, check the password yourself: it has password_length
-// bytes. A sign-in with the purpose password_reset gives a grant. If a passkey finished that sign-in, entry names the
-// log entry of the signature and not that of the grant, so that its receipt has the challenge. A ticket says nothing
-// about the user, and is never accepted: it lets several front-ends use a value of their own only once.
+// Verify verifies a code, a passkey or another proof. Send exactly one proof, with the id of its sign-in. Let the user
+// in only if the response has a permit. For ten seconds, the same proof gets the same response again, so a double click
+// does no harm. A wrong code counts towards the lockout: after 33 wrong codes of six digits, attempts are locked, first
+// for a minute. With two credentials, or a HOTP token, that is after 16. A name without an account is answered like one
+// with an account, and no proof is right for it. The same wrong code counts once until the next correct one. Passkeys,
+// app passwords, backup codes and trusted browsers can't be guessed: wrong ones don't count, and correct ones work on a
+// locked account. If a tenant has many wrong codes, an attacker may be guessing at many accounts. Then wrong codes are
+// answered after 2 seconds, and so is the first correct one after a wrong one. A code works once in the whole cluster.
+// These proofs can be sent again: an app password, a recovery key, and a signature over the same challenge. So generate
+// a new challenge for each request, and accept no signature over another one. For some minutes after a restore, codes
+// of apps and devices get the outcome too_soon, right or wrong. That doesn't count as a failure. If you began a
+// sign-in, always send its id in `sign_in`. Without it, the code is checked on its own, and a denial by the owner
+// doesn't count. Two proofs have the outcome done instead of accepted, because nobody has checked a password. For
+// password_and_code, check the password yourself: it has password_length bytes. A sign-in with the purpose
+// password_reset gives a grant. If a passkey finished that sign-in, entry names the log entry of the signature and not
+// that of the grant, so that its receipt has the challenge. A ticket says nothing about the user, and is never
+// accepted: it lets several front-ends use a value of their own only once.
 func (c *Client) Verify(ctx context.Context, account string, r wire.Verification) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/verifications", r, account)
 }
@@ -87,8 +99,8 @@ func (c *Client) IssueToken(ctx context.Context, account string, r wire.TokenReq
 }
 
 // EndSession revokes one or all sessions. It needs no proof, and takes effect on every node with the next request. The
-// id all also cancels open sign-ins and revokes all earlier proofs. It revokes all trusted browsers too. Applications
-// without back-channel logout keep their own sessions.
+// id all also cancels open sign-ins and revokes all earlier proofs and permits. It revokes all trusted browsers too.
+// Applications without back-channel logout keep their own sessions.
 func (c *Client) EndSession(ctx context.Context, account, id string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/sessions/{id}", nil, account, id)
 }
@@ -129,9 +141,9 @@ func (c *Client) PutAccount(ctx context.Context, account string, r wire.NewAccou
 	return ask[wire.Account](ctx, c, "PUT", "/v1/accounts/{account}", r, account)
 }
 
-// GetAccount reads an account. After a right password, decide by verdict. The problem not-found counts as
-// password_is_enough. The response contains all credentials, the open sign-ins and a pending recovery. The help desk
-// and officers see only the last characters of serial numbers, and they alone see the last attempts.
+// GetAccount reads an account. A name without an account gets the problem not-found, or the problem that refuses its
+// sign-in. The response contains all credentials, the open sign-ins and a pending recovery. The help desk and officers
+// see only the last characters of serial numbers, and they alone see the last attempts.
 func (c *Client) GetAccount(ctx context.Context, account string) (*wire.Account, error) {
 	return ask[wire.Account](ctx, c, "GET", "/v1/accounts/{account}", nil, account)
 }
@@ -144,15 +156,26 @@ func (c *Client) GetHistory(ctx context.Context, account string) (*wire.History,
 }
 
 // DeleteAccount deletes an account. The log keeps its entries, and nobody can link them to the user any more. An
-// account that has a credential, a confirmed phone or two-step verification is deleted at once only if its owner
-// agrees: finish a sign-in with the purpose change, and name it in Step-Up. Otherwise the outcome is too_soon, and
-// every device and phone is notified. The account keeps working. Delete it again at the time in retry_at, within 14
+// account that has had a factor is deleted at once only if its owner agrees: finish a sign-in with the purpose change,
+// and send its permit as Step-Up. Your support sends the header Without-Owner instead. Then the outcome is too_soon,
+// and every device and phone is notified. The account keeps working. Delete it again at the time in retry_at, within 14
 // days. The owner stops the deletion with a sign-in, with a trusted device that allows or denies any sign-in, or with a
 // veto. A managed account is suspended at once instead, and is erased at the time in retry_at with no second call. Its
-// owner can't stop that. An enroller can, by lifting the suspension. Only the outcome done means that the account is
-// gone. Its Idempotency-Keys are deleted with it, so a repeated request gets not-found.
+// owner can't stop that. An enroller can, by lifting the suspension. A suspension ends with its account, so a suspended
+// account needs the header Even-If-Suspended. Only the outcome done means that the account is gone. Its
+// Idempotency-Keys are deleted with it, so a repeated request gets not-found.
 func (c *Client) DeleteAccount(ctx context.Context, account string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}", nil, account)
+}
+
+// TurnOffTwoFactor turns two-factor off. It removes every credential, and ends all other sessions. The account stays,
+// with its history and its suspension. The password is then enough. Send the permit of a sign-in with the purpose
+// change as Step-Up: the answer has the next one. Owners can't do this in a tenant that requires a second factor. For a
+// user who has lost every factor, your support sends the header Without-Owner instead. If the outcome is too_soon, the
+// owner is notified and can stop it, as for a deletion. Ask again at the time in retry_at. A managed account needs its
+// officers' reset instead.
+func (c *Client) TurnOffTwoFactor(ctx context.Context, account string) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/two-factor", nil, account)
 }
 
 // PutSuspension suspends an account or a credential, or lifts a suspension. For a stolen phone, or a user who leaves.
@@ -161,10 +184,10 @@ func (c *Client) DeleteAccount(ctx context.Context, account string) (*wire.Answe
 // wrong and count towards the lockout; only the log says suspended. Every device and phone is notified. A suspended
 // credential still counts as a factor, so nothing can be added in its place without a proof. A veto keeps working. Only
 // an enroller can lift a suspension here; officers do it with a proposal. The suspensions of an account and of its
-// credentials are independent. With the policy enforce_step_ups, lifting that of a credential needs a Step-Up, and a
-// request whose Step-Up names a temporary pass can suspend only that pass. The proofs from before a suspension stay
-// revoked when it is lifted: see Proof. The suspension of an account also cancels its open sign-ins and a pending
-// recovery.
+// credentials are independent. Lifting that of a credential needs a Step-Up, and a request whose Step-Up names a
+// temporary pass can suspend only that pass. A front-end's request about a whole account creates it, if it is missing.
+// The proofs from before a suspension stay revoked when it is lifted: see Proof. The suspension of an account also
+// cancels its open sign-ins and a pending recovery.
 func (c *Client) PutSuspension(ctx context.Context, account string, r wire.AccountSuspension) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/suspension", r, account)
 }
@@ -185,13 +208,14 @@ func (c *Client) PutProtection(ctx context.Context, account string, r wire.Prote
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/protection", r, account)
 }
 
-// ChangePassword reports a password change. App passwords, open sign-ins and all proofs are revoked: each credential
-// gets a new generation. The sign-in in Step-Up remains valid as a step-up. If password_watch says that the account is
-// at risk, trusted browsers and a pending recovery end too. With security, browsers and devices are removed too, and
-// authenticators, passkeys and backup codes are suspended. That spares the credential in device, the one that finished
-// the sign-in in Step-Up, and the passkeys of a keys-only account. Confirmed phones stay. Have the user check the list,
-// and lift the suspension of what is theirs. With the policy enforce_step_ups, security needs a Step-Up or a grant. To
-// reset a forgotten password, send the grant right before you set the new password.
+// ChangePassword reports a password change. App passwords, open sign-ins, permits and all proofs are revoked: each
+// credential gets a new generation. If Step-Up has a permit, the answer has the next one, so that this user stays
+// signed in. A missing account is created. If password_watch says that the account is at risk, trusted browsers and a
+// pending recovery end too. With security, browsers and devices are removed too, and authenticators, passkeys and
+// backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and
+// the passkeys of a keys-only account. Confirmed phones stay. Have the user check the list, and lift the suspension of
+// what is theirs. security needs a Step-Up or a grant. To reset a forgotten password, send the grant right before you
+// set the new password.
 func (c *Client) ChangePassword(ctx context.Context, account string, r wire.PasswordChange) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/password-changes", r, account)
 }
@@ -248,37 +272,37 @@ func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Propos
 }
 
 // AddCredential adds a credential. An account that has a credential, a confirmed phone or protection needs a fresh
-// second factor for it: name the sign-in in Step-Up. An app password needs it only with protection or the policy
-// enforce_step_ups. A phone that was just confirmed is enough for the first device. To trust a browser, name the
-// browser sign-in that a code has just finished. A phone with a channel gets its code at once: the outcome is sent,
-// too_soon or limit. The response to a repeated request omits what is shown only once: remove this credential, and add
-// it again. A seed that is shown isn't a factor until its first correct code: verify one at once. Until then it is
-// unused, and can be removed without a wait. On an account without a factor, it is revoked when another device or
-// authenticator is added, or a phone is confirmed. A new QR code revokes the unused ones of any account. Under the
-// policy open_enrolment, they stay. The first factor also revokes the unconfirmed phones, app passwords and passkey
-// options from before it. Backup codes always need a fresh second factor. A new set revokes the old one. For a passkey,
-// begin a sign-in with the purpose change and with passkey, and give its options to the browser. An account can have
-// ten. A keys-only account accepts no other kind, and one of its passkeys has to sign for the new one.
+// second factor for it: send the permit as Step-Up. For the first factor, a permit from the password alone counts for
+// ten minutes. Without Step-Up, as for an import, the first factor needs no proof. It creates a missing account. To
+// trust a browser, name the browser sign-in that a code has just finished. A phone with a channel gets its code at
+// once: the outcome is sent, too_soon or limit. The response to a repeated request omits what is shown only once:
+// remove this credential, and add it again. A seed that is shown isn't a factor until its first correct code: confirm
+// it at once. Until then it is unused, and can be removed without a wait. On an account without a factor, it is revoked
+// when another device or authenticator is added, or a phone is confirmed. A new QR code revokes the unused ones of any
+// account. Under the policy open_enrolment, they stay. The first factor also revokes the unconfirmed phones, app
+// passwords and passkey options from before it. Backup codes always need a fresh second factor. A new set revokes the
+// old one. For a passkey, begin a sign-in with the purpose change and with passkey, and give its options to the
+// browser. An account can have ten. A keys-only account accepts no other kind, and one of its passkeys has to sign for
+// the new one.
 func (c *Client) AddCredential(ctx context.Context, account string, r wire.NewCredential) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/credentials", r, account)
 }
 
-// ChangeCredential changes a credential. Send one change. A device that now meets the minimum version of the policy
-// gets its seed in the response.
+// ChangeCredential changes a credential. Send one change. A passkey that is reported lost or erased without a Step-Up
+// is suspended instead. A device that now meets the minimum version of the policy gets its seed in the response.
 func (c *Client) ChangeCredential(
 	ctx context.Context, account, id string, r wire.CredentialChange,
 ) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PATCH", "/v1/accounts/{account}/credentials/{id}", r, account, id)
 }
 
-// RemoveCredential removes a credential. When the outcome is done, it is revoked on every node. With the policy
-// enforce_step_ups, removing a factor needs a Step-Up, and the last one that works gets the problem last-factor. The
-// browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains valid after it has
-// removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection is on or it is the
-// last factor. If nothing else can prove who owns the account, its owner has to agree, or a waiting period applies, as
-// for the deletion of the account. A device that is signed_out, or reported lost, is never trusted any longer. But then
-// nothing can be added before the time in removable_at of the account, except with a fresh second factor. On a
-// keys-only account, a passkey has to sign the removal or the loss of a passkey. Without one, suspend it.
+// RemoveCredential removes a credential. When the outcome is done, it is revoked on every node. Removing a factor needs
+// a Step-Up, and the last one that works gets the problem last-factor: turn two-factor off instead. The browsers that
+// were trusted with it are revoked too. A Step-Up with the purpose change remains valid after it has removed its own
+// factor. The last confirmed phone can be removed with a Step-Up, unless protection is on or it is the last factor. A
+// device that is signed_out, or reported lost, is never trusted any longer. If it was the last factor, nothing can be
+// added before the time in removable_at of the account, except with a fresh second factor. On a keys-only account, a
+// passkey has to sign the removal or the loss of a passkey. Without one, suspend it.
 func (c *Client) RemoveCredential(ctx context.Context, account, id string, r wire.Removal) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/credentials/{id}", r, account, id)
 }
@@ -288,9 +312,10 @@ func (c *Client) RemoveCredentials(ctx context.Context, account string, r wire.R
 	return c.do(ctx, "DELETE", "/v1/accounts/{account}/credentials", r, nil, account)
 }
 
-// ConfirmCredential confirms a phone, or resynchronises an authenticator. Wrong codes count towards the account's
-// lockout. This isn't a sign-in: the outcome is done. Four digits confirm the phone of two-step verification, and turn
-// that on.
+// ConfirmCredential confirms a new authenticator or phone, or resynchronises an authenticator. With the first code of
+// an authenticator or a phone, the outcome is done, and the response has the user's next permit. That is a fresh
+// step-up. Wrong codes count towards the account's lockout. Four digits confirm the phone of two-step verification, and
+// turn that on.
 func (c *Client) ConfirmCredential(ctx context.Context, account, id string, r wire.Confirmation) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/credentials/{id}/confirmations", r, account, id)
 }

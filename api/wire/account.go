@@ -30,10 +30,9 @@ type NewAccount struct {
 type Account struct {
 	// The name that the front-end gave to the account.
 	Account string `json:"account" example:"u-1042"`
-	// What to do with a user whose password is right. password_is_enough: let them in, unless your own record says that
-	// they have enrolled. A session without a second factor ends with any other verdict. second_factor_needed: begin a
-	// sign-in. refuse: the account is suspended, or needs a second factor and has none that works. End its sessions.
-	// Treat a value that you don't know as second_factor_needed.
+	// What a sign-in with an empty mark would decide. password_is_enough: the user has never had a second factor, or has
+	// turned it off, and needs none. second_factor_needed: it would ask for a code. refuse: the account is suspended, or
+	// needs a second factor and has none that works. Treat a value that you don't know as second_factor_needed.
 	Verdict string `json:"verdict,omitzero" enum:"password_is_enough,second_factor_needed,refuse"`
 	// Absent if the account has no directory id.
 	Person *Person `json:"person,omitzero"`
@@ -66,9 +65,10 @@ type Account struct {
 	// possible from this time on, for 14 days. If the last credential is gone already, nothing can be added before.
 	// Absent: nobody does.
 	RemovableAt time.Time `json:"removable_at,omitzero"`
-	// The account has a factor, or had one. To decide a sign-in, use verdict.
+	// The account has a factor, or had one and didn't turn two-factor off.
 	HadFactor bool `json:"had_factor,omitzero"`
-	// An enroller can invite its owner. With had_factor, that needs the policy open_enrolment and no factor left.
+	// An enroller can invite its owner. With had_factor, no factor must be left, and removable_at must have passed or the
+	// policy must have open_enrolment.
 	Invitable bool `json:"invitable,omitzero"`
 	// Absent if there is none that works.
 	Invitation *Invitation `json:"invitation,omitzero"`
@@ -177,6 +177,8 @@ type ProtectionChange struct {
 type AccountSuspension struct {
 	// true: suspend. false: lift the suspension, which only an enroller may.
 	Suspended bool `json:"suspended"`
+	// The user's newest mark, or "" if they have none yet. The answer then has the next one. Only for the whole account.
+	Mark *string `json:"mark,omitzero" maxLength:"64"`
 	// The id of a credential of any kind. Absent: the whole account.
 	Credential string `json:"credential,omitzero" minLength:"1" maxLength:"64" example:"c4tq7m2zyh5wn8kd"`
 	// Instead of credential: several, such as all on a stolen phone. All change, or none.

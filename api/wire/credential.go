@@ -97,7 +97,7 @@ type NewCredential struct {
 	// For a device, an authenticator or a passkey: the token of the account's invitation. It replaces Step-Up.
 	Invitation Secret `json:"invitation,omitzero" maxLength:"64"`
 	// For an authenticator: create the account too, if there is none. If the authenticator is rejected, no account is
-	// created.
+	// created. Only a request with the header Known-Accounts-Only needs it.
 	CreateAccount bool `json:"create_account,omitzero"`
 }
 
@@ -257,10 +257,11 @@ type Issued struct {
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 }
 
-// Confirmation confirms a phone with one code, or sets the clock or counter of an authenticator with two.
+// Confirmation confirms a new authenticator or phone with one code, or sets the clock or counter of an authenticator
+// with two.
 type Confirmation struct {
-	// The code that was sent to the phone.
-	Code Secret `json:"code,omitzero" maxLength:"32" example:"392886"`
+	// The authenticator's first code, or the code that was sent to the phone.
+	Code Secret `json:"code,omitzero" maxLength:"1024" example:"392886"`
 	// For an authenticator: two codes that follow each other.
 	Codes []Secret `json:"codes,omitzero" minItems:"2" maxItems:"2"`
 	// For a phone: turn protection on in the same step. If the code is wrong, nothing is done.

@@ -13,20 +13,27 @@ const (
 
 // States of a sign-in.
 const (
-	SignInTrusted   = "trusted"
-	SignInOpen      = "open"
-	SignInAllowed   = "allowed"
-	SignInFinished  = "finished"
-	SignInDenied    = "denied"
-	SignInExpired   = "expired"
-	SignInCancelled = "cancelled"
+	SignInPasswordOnly = "password_only"
+	SignInTrusted      = "trusted"
+	SignInOpen         = "open"
+	SignInAllowed      = "allowed"
+	SignInFinished     = "finished"
+	SignInDenied       = "denied"
+	SignInExpired      = "expired"
+	SignInCancelled    = "cancelled"
 )
 
 // NewSignIn begins a sign-in. You have checked the password before. You get a notice that says which devices to ask.
 type NewSignIn struct {
+	// The user's newest mark, or "" if they have none yet. It says that their password is right, and has the cluster
+	// decide: the answer has a permit or an id, or is a problem. Absent: the sign-in always asks for a code.
+	Mark *string `json:"mark,omitzero" maxLength:"64" example:"mark.3q2-7wAAAAEAAAAAAAAAAAAAAAABAA"`
+	// What the last answer gave this browser as remembered. If it is still good, no code is needed. A damaged one is
+	// ignored.
+	Remembered Secret `json:"remembered,omitzero" maxLength:"4096"`
 	// device: on a device, which can become trusted. browser: in a browser, which can become trusted. change: for a
 	// change that needs a fresh second factor. password_reset: to set a new password. legacy: for software that can't
-	// show a code field. Default: device.
+	// show a code field. Default: browser with mark, and otherwise device.
 	Purpose string `json:"purpose,omitzero" enum:"device,browser,change,password_reset,legacy"`
 	// The device or browser on which the user signs in.
 	Device *Device `json:"device,omitzero"`
@@ -48,13 +55,23 @@ type NewSignIn struct {
 
 // SignIn is a sign-in. A name without an account gets one that looks the same.
 type SignIn struct {
-	// Absent if the state is trusted: then nothing is left to wait for.
+	// Let the user in, and only then. Keep it in their session, check it for each request, and send it as Step-Up.
+	Permit Secret `json:"permit,omitzero"`
+	// Store it with the user, in place of the last one.
+	Mark string `json:"mark,omitzero"`
+	// Keep it in a cookie that scripts can't read, in place of the last one.
+	Remembered Secret `json:"remembered,omitzero"`
+	// Ask for a code, and send this with it. Keep it on your server: for the client that began the sign-in, it can end
+	// with a dot and a secret, which lists and notices leave out. Absent if nothing is left to wait for.
 	ID string `json:"id,omitzero" example:"mfzgk5dfon2gs3th"`
-	// trusted: the device or browser proved that it is trusted. Let the user in, unless renamed is set.
+	// With mark: the user has never had a second factor, and may not have scanned the QR code that they were shown.
+	// Offer to enrol again.
+	CanEnrol bool `json:"can_enrol,omitzero"`
+	// password_only: the user needs no second factor. trusted: the device or browser proved that it is trusted.
 	// open: waits for a code. allowed: a device
 	// allowed it, and shows the code; the user still has to type it. finished: another request sent the correct code; don't
 	// let in the user who waits here. denied, expired, cancelled: over.
-	State   string `json:"state" enum:"trusted,open,allowed,finished,denied,expired,cancelled"`
+	State   string `json:"state" enum:"password_only,trusted,open,allowed,finished,denied,expired,cancelled"`
 	Purpose string `json:"purpose" enum:"device,browser,change,password_reset,legacy"`
 	// off: neither two-factor protection nor two-step verification is on. The account can still have devices and
 	// authenticators, or have lost its last one. So don't skip the code because of this field.

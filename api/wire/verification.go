@@ -33,6 +33,13 @@ const (
 
 // Answer is the response to a call on an account. Only the response to a Verification says "accepted".
 type Answer struct {
+	// The user may be let in, or stay signed in. Keep it in their session in place of the last one, check it for each
+	// request, and send it as Step-Up.
+	Permit Secret `json:"permit,omitzero"`
+	// Store it with the user, in place of the last one.
+	Mark string `json:"mark,omitzero"`
+	// Keep it in a cookie that scripts can't read, and send it when this browser begins its next sign-in.
+	Remembered Secret `json:"remembered,omitzero"`
 	// accepted: the proof is right, and now spent in the whole cluster. done: the change is made. sent: the code is on
 	// its way. wrong: the proof is not right, or the trust was revoked. spent, expired: the code is right, but was used
 	// before or is too old; only with the policy tell_spent, otherwise wrong. locked, too_soon: nothing was compared;
@@ -46,7 +53,8 @@ type Answer struct {
 	Entry int64 `json:"entry,omitzero" example:"4711"`
 	// When to try again. Absent if waiting doesn't help.
 	RetryAt time.Time `json:"retry_at,omitzero"`
-	// An earlier request with the same Idempotency-Key got this response. It didn't count as an attempt.
+	// An earlier request got this response: one with the same Idempotency-Key, or the first click of a double click. It
+	// didn't count as an attempt.
 	Replayed bool `json:"replayed,omitzero"`
 	// The scheme that protects the account, weakest first. password: protection is off or pending, but the proof was checked
 	// all the same. two_step: two-step verification is on, and the proof is a code that was sent to a phone, or the recovery
@@ -89,8 +97,9 @@ type Answer struct {
 // password_and_code, signed, browser_token, app_password, backup_code, recovery_key, text_proof, ticket or waiver.
 type Verification struct {
 	// 6 to 8 digits, from any device, authenticator or phone of the account. Spaces and hyphens don't matter, and digits
-	// can be full-width.
-	Code Secret `json:"code,omitzero" maxLength:"32" example:"392886"`
+	// can be full-width. With a sign_in that has its secret, send whatever the user has typed: a backup code works too,
+	// and a typo is a wrong that doesn't count.
+	Code Secret `json:"code,omitzero" maxLength:"1024" example:"392886"`
 	// For older software with one field: a password with the code at its end. Only the code is checked, and the outcome is
 	// done instead of accepted.
 	PasswordAndCode Secret `json:"password_and_code,omitzero" maxLength:"1024" example:"correct horse392886"`
@@ -113,10 +122,12 @@ type Verification struct {
 	TextProof *Signed `json:"text_proof,omitzero"`
 	// The sign-in that this proof finishes.
 	SignIn string `json:"sign_in,omitzero" minLength:"1" maxLength:"64" example:"mfzgk5dfon2gs3th"`
+	// Remember this browser, so that its next sign-ins need no code. If that isn't possible, the answer lacks remembered.
+	Remember bool `json:"remember,omitzero"`
 	// Only the codes of this credential count.
 	Credential string `json:"credential,omitzero" maxLength:"64"`
 	// The device or browser of the sign-in becomes trusted in the same step. With passkey or backup_code, only a
-	// browser can. A temporary pass is accepted, but trusts none: then the response omits issued.
+	// browser can. If a browser can't be trusted after all, as with a temporary pass, the response omits issued.
 	Trust *NewCredential `json:"trust,omitzero"`
 	// For app_password: the service that the user opens.
 	Service string `json:"service,omitzero" maxLength:"64" example:"imap"`

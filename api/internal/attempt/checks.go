@@ -23,6 +23,9 @@ func (e evaluation) checkPasskeyRequired() error {
 	if e.state == nil || e.state.Failures == 0 || e.state.Answered(e.cmd.Request, e.cmd.Time) {
 		return nil
 	}
+	if e.cmd.Verify != nil && e.cmd.Verify.Confirms { // the policy allows that
+		return nil
+	}
 
 	policy, err := e.Node.PolicyWithLevel(e.cmd.Tenant)
 	if err == nil && policy.PasskeyRequired && !e.state.IsEveryCodeRefusedByPolicy(policy, e.cmd) {

@@ -15,13 +15,17 @@ import (
 type Code struct {
 	Code       otp.Code
 	Credential string // whose codes alone count; empty: all
+	Confirms   bool   // it is to be the first code of Credential
 }
 
 func (p *Code) textForRunToMAC() (string, bool) { return p.Code.Reveal(), true }
 
 func (p *Code) evaluate(ctx context.Context, e evaluation) error {
-	q := &account.Verify{Device: p.Credential, MACs: node.AttemptMACs(e.cmd)}
+	q := &account.Verify{Device: p.Credential, Confirms: p.Confirms, MACs: node.AttemptMACs(e.cmd)}
 	e.cmd.Verify = q
+	if e.state.CheckConfirmation(q) != account.Done {
+		return nil
+	}
 	if err := e.checkPasskeyRequired(); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ type TextProof struct {
 	Phone     string
 	Key       []byte // of the device, PKIX DER
 	Signature []byte
+	IDSuffix  string // follows the sign-in's id in what the device has signed
 }
 
 // Purpose returns that of the sign-in, after Run. It is InvalidPurpose if the account didn't have the sign-in.
@@ -99,7 +100,10 @@ func (p *SignIn) compareTextProof(ctx context.Context, e evaluation) error {
 	if len(sent) == 0 {
 		return nil
 	}
-	signed := account.TextProofMessage(cmd.Tenant, cmd.Account, e.state.SignIn(cmd.Enter.SignIn), proof.Phone)
+
+	signIn := *e.state.SignIn(cmd.Enter.SignIn)
+	signIn.ID += proof.IDSuffix
+	signed := account.TextProofMessage(cmd.Tenant, cmd.Account, &signIn, proof.Phone)
 	m, _, err := e.Node.Match(ctx, cmd, hsm.Attempt{
 		Sent: sent, Typed: e.TypedMessage(string(proof.Signature)),
 		Proof: &hsm.Proof{Key: proof.Key, Signature: proof.Signature, Message: signed},

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,7 +16,7 @@ var accountOperations = []operation{
 		"Create an account, or change its class or its directory user", `
 The request is idempotent: an existing account is kept.`, (*API).putAccount).withStatusCreated(),
 	newOperation("GET /v1/accounts/{account}", verifier|enroller|helpdesk|officer, "get-account", "Read an account", `
-After a right password, decide by verdict. The problem not-found counts as password_is_enough.
+A name without an account gets the problem not-found, or the problem that refuses its sign-in.
 
 The response contains all credentials, the open sign-ins and a pending recovery. The help desk and officers see only the last characters of serial numbers, and
 they alone see the last attempts.`,
@@ -24,19 +25,8 @@ they alone see the last attempts.`,
 		"List an account's recent sign-ins", `
 Show them to the owner, who can tell whether someone else has got in. The help desk sees the same sign-ins. An enroller
 learns no more about a rejected proof than the response to the verification revealed.`, (*API).getHistory),
-	newOperation("DELETE /v1/accounts/{account}", enroller, "delete-account", "Delete an account", `
-The log keeps its entries, and nobody can link them to the user any more.
-
-An account that has a credential, a confirmed phone or two-step verification is deleted at once only if its owner agrees:
-finish a sign-in with the purpose change, and name it in Step-Up. Otherwise the outcome is too_soon, and every device and
-phone is notified. The account keeps working. Delete it again at the time in retry_at, within 14 days. The owner stops the
-deletion with a sign-in, with a trusted device that allows or denies any sign-in, or with a veto.
-
-A managed account is suspended at once instead, and is erased at the time in retry_at with no second call. Its owner can't stop
-that. An enroller can, by lifting the suspension.
-
-Only the outcome done means that the account is gone. Its Idempotency-Keys are deleted with it, so a repeated request gets not-found.`,
-		(*API).deleteAccount),
+	deleteAccountOperation,
+	turnOffOperation,
 	newOperation("PUT /v1/accounts/{account}/suspension", enroller|helpdesk|operator, "put-suspension",
 		"Suspend an account or a credential, or lift a suspension", `
 For a stolen phone, or a user who leaves. It needs no second factor, and takes effect on every node with the next request. A
@@ -45,8 +35,8 @@ Verifications return wrong and count towards the lockout; only the log says susp
 
 A suspended credential still counts as a factor, so nothing can be added in its place without a proof. A veto keeps working.
 Only an enroller can lift a suspension here; officers do it with a proposal. The suspensions of an account and of its credentials are
-independent. With the policy enforce_step_ups, lifting that of a credential needs a Step-Up, and a request whose Step-Up
-names a temporary pass can suspend only that pass.
+independent. Lifting that of a credential needs a Step-Up, and a request whose Step-Up names a temporary pass can suspend
+only that pass. A front-end's request about a whole account creates it, if it is missing.
 
 The proofs from before a suspension stay revoked when it is lifted: see Proof. The suspension of an account also
 cancels its open sign-ins and a pending recovery.`,
@@ -65,13 +55,13 @@ With keys_only, the account accepts only passkeys. It needs two usable ones. To 
 that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
 	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Report a password change", `
-App passwords, open sign-ins and all proofs are revoked: each credential gets a new
-generation. The sign-in in Step-Up remains valid as a step-up.
+App passwords, open sign-ins, permits and all proofs are revoked: each credential gets a new generation. If Step-Up has a
+permit, the answer has the next one, so that this user stays signed in. A missing account is created.
 If password_watch says that the account is at risk, trusted browsers and a pending recovery end too.
 With security, browsers and devices are removed too, and authenticators, passkeys and
 backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys of
 a keys-only account. Confirmed phones stay. Have the user check the list, and lift the suspension of what is theirs.
-With the policy enforce_step_ups, security needs a Step-Up or a grant.
+security needs a Step-Up or a grant.
 
 To reset a forgotten password, send the grant right before you set the new password.`, (*API).changePassword),
 	reportDirectoryOperation,
@@ -87,6 +77,10 @@ func (a *API) putAccount(ctx context.Context, c *call, r *wire.NewAccount) (*wir
 	}
 	person, err := newSetPerson(r.Person)
 	if err != nil {
+		return nil, err
+	}
+
+	if err := a.checkSpelling(c); err != nil {
 		return nil, err
 	}
 
@@ -111,6 +105,9 @@ func (a *API) putAccount(ctx context.Context, c *call, r *wire.NewAccount) (*wir
 
 func (a *API) getAccount(ctx context.Context, c *call, _ *none) (*wire.Account, error) {
 	state, err := a.node.Current(ctx, c.Tenant, c.Account)
+	if errors.Is(err, node.ErrNotFound) {
+		return nil, a.explainMissingAccount(c)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -122,10 +119,6 @@ func (a *API) getAccount(ctx context.Context, c *call, _ *none) (*wire.Account, 
 }
 
 func (c *call) isHelpdeskOrOfficer() bool { return c.Role == node.Helpdesk || c.officer != "" }
-
-func (a *API) deleteAccount(ctx context.Context, c *call, _ *none) (*wire.Answer, error) {
-	return a.commitRemoval(ctx, c, account.Command{Delete: &account.Delete{SignIn: c.StepUp}})
-}
 
 // vetoByLinkToken lets an account's owner veto a pending change, such as a removal or a recovery, with the token from
 // the link in the notice about it. It compares the submitted token with that of each of the account's active veto
@@ -210,7 +203,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	} else if isEnded {
 		w.Waiver = nil
 	}
-	w.Verdict = decideVerdict(policy, state, now, w.Waiver != nil)
+	w.Verdict = wireVerdict(state.DecideSignIn(policy, account.Mark{}, w.Waiver != nil, now))
 
 	w.WarningsVersion = state.WarningsVersion()
 	w.PasswordWatch = wirePasswordWatch(state)

@@ -38,8 +38,18 @@ func (a *API) changePassword(ctx context.Context, c *call, r *wire.PasswordChang
 		}
 	}
 
-	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{ChangePassword: q})
-	return doneAnswer(result), err
+	shouldCreate, err := a.shouldCreateAccount(c) // a user without an account can have permits too
+	if err != nil {
+		return nil, err
+	}
+	cmd := account.Command{ChangePassword: q, CreateAccount: shouldCreate}
+	_, result, err := a.commitAndReadAccount(ctx, c, cmd)
+	if err != nil {
+		return nil, err
+	}
+
+	answer := doneAnswer(result)
+	return answer, a.addNextPermit(ctx, c, cmd, answer)
 }
 
 // grantPasswordReset issues a grant: a single-use permission to set a new password. It needs either a signature by the

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,6 +19,13 @@ func (a *API) putSuspension(ctx context.Context, c *call, r *wire.AccountSuspens
 	if r.Stolen && (!r.Suspended || len(r.Credentials) == 0) {
 		return nil, invalidField("stolen", "needs suspended and credentials")
 	}
+	isAboutAccount := r.Credential == "" && len(r.Credentials) == 0 && !r.Directory && !r.Delete
+	if isAboutAccount {
+		return a.putAccountSuspension(ctx, c, r)
+	}
+	if r.Mark != nil {
+		return nil, invalidField("mark", "can only be combined with suspended")
+	}
 	if r.Directory || r.Delete {
 		return a.putDirectorySuspension(ctx, c, r)
 	}
@@ -32,20 +40,54 @@ func (a *API) putSuspension(ctx context.Context, c *call, r *wire.AccountSuspens
 	suspend := &account.Suspend{
 		Credential: r.Credential, Credentials: r.Credentials, Lift: !r.Suspended, Stolen: r.Stolen, SignIn: c.StepUp,
 	}
-	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{Suspend: suspend})
-	if result.Outcome == account.StepUp {
-		return nil, detailedError{err, explainRefusedSuspension(suspend)}
+	return a.commitSuspension(ctx, c, account.Command{Suspend: suspend})
+}
+
+// putAccountSuspension suspends or resumes a whole account. If the request has a mark, the answer has the next one.
+func (a *API) putAccountSuspension(ctx context.Context, c *call, r *wire.AccountSuspension) (*wire.Answer, error) {
+	var mark account.Mark
+	var err error
+	if r.Mark != nil {
+		mark, err = parseMark(*r.Mark)
+		if err := cmp.Or(err, a.node.NeedLevel(ctx, account.LevelPermits)); err != nil {
+			return nil, err
+		}
+	}
+
+	cmd := account.Command{Suspend: &account.Suspend{Lift: !r.Suspended, SignIn: c.StepUp}}
+	if cmd.CreateAccount, err = a.shouldCreateAccount(c); err != nil {
+		return nil, err
+	}
+	answer, err := a.commitSuspension(ctx, c, cmd)
+	if err != nil {
+		return nil, err
+	}
+
+	if r.Mark != nil {
+		mark.IsSuspended = false // the account has the newest word on that now
+		answer.Mark, err = a.writeNextMark(ctx, c, mark)
 	}
 	return answer, err
 }
 
-// explainRefusedSuspension says why enforce_step_ups has refused a request, and what to do instead.
-func explainRefusedSuspension(suspend *account.Suspend) string {
-	if !suspend.Lift {
-		return "Step-Up names a sign-in with a temporary pass, which can suspend only that pass"
+func (a *API) commitSuspension(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
+	answer, result, err := a.commitAndAnswer(ctx, c, cmd)
+	if result.Outcome == account.StepUp {
+		return nil, detailedError{err, explainRefusedSuspension(cmd.Suspend)}
 	}
-	return "the tenant's policy has enforce_step_ups, so the owner must step up with another factor to resume a " +
-		"credential. In a managed tenant, officers can resume it instead: see strongroom credential resume --propose"
+	return answer, err
+}
+
+// explainRefusedSuspension says why a request has got the problem step-up, and what to do instead.
+func explainRefusedSuspension(suspend *account.Suspend) string {
+	switch {
+	case !suspend.Lift:
+		return "Step-Up names a sign-in with a temporary pass, which can suspend only that pass"
+	case suspend.Credential == "" && len(suspend.Credentials) == 0:
+		return "users can't resume their own account: send an administrator's request without Step-Up"
+	}
+	return "the owner must step up with another factor to resume a credential. Officers can resume it instead, or " +
+		"operators in a tenant without officers: see strongroom credential resume --propose"
 }
 
 // putDirectorySuspension sets or lifts the suspension of somebody who has left the directory, or deletes their account.

@@ -68,7 +68,7 @@ func TestVerdictOfEachState(t *testing.T) {
 		"not exempt":                 {grace, state{Management: employee}, refuse},
 		"not exempt, with a pass":    {grace, state{Management: employee, Pass: pass}, second},
 	} {
-		if got := decideVerdict(c.policy, &c.state, now, false); got != c.want {
+		if got := wireVerdict(c.state.DecideSignIn(c.policy, account.Mark{}, false, now)); got != c.want {
 			t.Errorf("%s: the verdict is %s, want %s", name, got, c.want)
 		}
 	}

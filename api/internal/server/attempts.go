@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/internal/attempt"
+	"strongroom.internal/api/internal/permit"
 	"strongroom.internal/api/patience"
 	"strongroom.internal/cluster/account"
 )
@@ -52,6 +53,22 @@ func (a *API) runAttempt(ctx context.Context, c *call, proof attempt.Proof) (acc
 		a.delayAnswer(ctx, c.Tenant)
 	}
 	return verdict.Result, nil
+}
+
+// setProofMAC lets the cluster recognise the second click of a double click. The parts are a secret of the browser's
+// session, and the proof. It does nothing while the cluster has nodes that wouldn't know the MAC.
+func (a *API) setProofMAC(ctx context.Context, c *call, parts ...string) error {
+	hasLevel, err := a.hasPermitLevel(ctx)
+	if !hasLevel {
+		return err
+	}
+
+	key, _, err := a.readPermitKey(ctx)
+	if err != nil {
+		return err
+	}
+	c.ProofMAC = string(key.ProofMAC(permit.Owner{Tenant: c.Tenant, Account: c.Account}, parts...))
+	return nil
 }
 
 // runTypedAttempt calls runAttempt for a secret that was typed or sent as text. evaluate checks it, and fills in the

@@ -37,6 +37,7 @@ func (a *API) fillAndSubmitCommand(
 	cmd.Time, cmd.Tenant, cmd.Account, cmd.Actor = x.Time, x.Tenant, x.Account, x.Actor
 	cmd.Request, cmd.Salt, cmd.Node, cmd.Module, cmd.Strict = x.Request, x.Salt, x.Node, x.Module, true
 	cmd.Claims, cmd.StepUpSignature = x.Claims, x.StepUpSignature
+	cmd.HasStepUpSecret, cmd.Permit, cmd.ProofMAC = x.HasStepUpSecret, x.Permit, x.ProofMAC
 	cmd.Rules = x.Rules
 	if canSuspend(&cmd) {
 		cmd.Claims.Requester = account.Requester{Client: shortenIdentity(c.Identity, c.Tenant), Staff: c.onBehalfOf}

@@ -12,15 +12,15 @@ import (
 
 var credentialOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/credentials", enroller, "add-credential", "Add a credential", `
-An account that has a credential, a confirmed phone or protection needs a fresh second factor for it: name the sign-in in
-Step-Up. An app password needs it only with protection or the policy enforce_step_ups.
-A phone that was just confirmed is enough for the first
-device. To trust a browser, name the browser sign-in that a code has just finished.
+An account that has a credential, a confirmed phone or protection needs a fresh second factor for it: send the permit as
+Step-Up. For the first factor, a permit from the password alone counts for ten minutes. Without Step-Up, as for an import,
+the first factor needs no proof. It creates a missing account.
+To trust a browser, name the browser sign-in that a code has just finished.
 
 A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The response to a repeated
 request omits what is shown only once: remove this credential, and add it again.
 
-A seed that is shown isn't a factor until its first correct code: verify one at once. Until then it is unused, and can be removed
+A seed that is shown isn't a factor until its first correct code: confirm it at once. Until then it is unused, and can be removed
 without a wait. On an account without a factor, it is revoked when another device or authenticator is added, or a phone is confirmed.
 A new QR code revokes the unused ones of any account. Under the policy open_enrolment, they stay.
 The first factor also revokes the unconfirmed phones, app passwords and passkey options from before it.
@@ -30,29 +30,28 @@ Backup codes always need a fresh second factor. A new set revokes the old one.
 For a passkey, begin a sign-in with the purpose change and with passkey, and give its options to the browser. An account can
 have ten. A keys-only account accepts no other kind, and one of its passkeys has to sign for the new one.`, (*API).addCredential).withStatusCreated(),
 	newOperation("PATCH /v1/accounts/{account}/credentials/{id}", enroller, "change-credential", "Change a credential", `
-Send one change. A device that now meets the minimum version of the policy gets its seed in the response.`,
+Send one change. A passkey that is reported lost or erased without a Step-Up is suspended instead.
+A device that now meets the minimum version of the policy gets its seed in the response.`,
 		(*API).changeCredential),
 	newOperation("DELETE /v1/accounts/{account}/credentials/{id}", enroller, "remove-credential", "Remove a credential", `
 When the outcome is done, it is revoked on every node.
 
-With the policy enforce_step_ups, removing a factor needs a Step-Up, and the last one that works
-gets the problem last-factor.
+Removing a factor needs a Step-Up, and the last one that works gets the problem last-factor: turn two-factor off instead.
 
 The browsers that were trusted with it are revoked too. A Step-Up with the purpose change remains
 valid after it has removed its own factor. The last confirmed phone can be removed with a Step-Up, unless protection
 is on or it is the last factor.
 
-If nothing else can prove who owns the account, its owner has to agree, or a waiting period applies, as for the deletion of the
-account. A device that is signed_out, or reported lost, is never trusted any longer. But then nothing can be added before
-the time in removable_at of the account, except with a fresh second factor.
-
+A device that is signed_out, or reported lost, is never trusted any longer. If it was the last factor, nothing can be
+added before the time in removable_at of the account, except with a fresh second factor.
 On a keys-only account, a passkey has to sign the removal or the loss of a passkey. Without one, suspend it.`,
 		(*API).removeCredential),
 	newOperation("DELETE /v1/accounts/{account}/credentials", enroller, "remove-credentials",
 		"Remove all browsers or app passwords", "", (*API).removeCredentials),
 	newOperation("POST /v1/accounts/{account}/credentials/{id}/confirmations", enroller, "confirm-credential",
-		"Confirm a phone, or resynchronise an authenticator", `
-Wrong codes count towards the account's lockout. This isn't a sign-in: the outcome is done. Four digits confirm the phone of
+		"Confirm a new authenticator or phone, or resynchronise an authenticator", `
+With the first code of an authenticator or a phone, the outcome is done, and the response has the user's next permit. That
+is a fresh step-up. Wrong codes count towards the account's lockout. Four digits confirm the phone of
 two-step verification, and turn that on.`, (*API).confirmCredential),
 	newOperation("POST /v1/accounts/{account}/codes", verifier|enroller, "send-code", "Send a code to a phone", `
 For a sign-in, a recovery, or a phone that is not confirmed yet. Without any of them, it sends the four digits of
@@ -72,7 +71,9 @@ func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential)
 	if r.CreateAccount && r.Authenticator == nil {
 		return nil, invalidField("create_account", "is only allowed with an authenticator")
 	}
-	c.createAccount = r.CreateAccount
+	if err := a.prepareAccountCreation(c, r); err != nil {
+		return nil, err
+	}
 
 	switch {
 	case r.Device != nil:
@@ -91,6 +92,18 @@ func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential)
 		return a.makeRecoveryKey(ctx, c)
 	}
 	return a.trustBrowser(ctx, c, c.StepUp, r)
+}
+
+// prepareAccountCreation sets c.createAccount if the new credential is to create a missing account.
+func (a *API) prepareAccountCreation(c *call, r *wire.NewCredential) (err error) {
+	canBeFirst := r.Device != nil || r.Authenticator != nil || r.Passkey != nil || r.Phone != nil
+	switch {
+	case r.CreateAccount:
+		c.createAccount, err = true, a.checkSpelling(c)
+	case canBeFirst && c.invitation == "":
+		c.createAccount, err = a.shouldCreateAccount(c)
+	}
+	return err
 }
 
 // commitNewCredential commits a command that adds a credential, and answers with the credential's id. A repeated
@@ -240,26 +253,6 @@ func (a *API) removeCredentials(ctx context.Context, c *call, r *wire.Removals) 
 	}
 	_, _, err := a.commitAndReadAccount(ctx, c, cmd)
 	return none{}, err
-}
-
-func (a *API) confirmCredential(ctx context.Context, c *call, r *wire.Confirmation) (*wire.Answer, error) {
-	if err := requireExactlyOne("code and codes", !r.Code.IsZero(), len(r.Codes) > 0); err != nil {
-		return nil, err
-	}
-
-	r.Code = normalizeCode(r.Code)
-	result, err := account.Result{}, error(nil)
-	switch {
-	case r.Protection != nil && len(r.Codes) > 0:
-		return nil, invalidField("protection", "is only allowed with the code that confirms a phone")
-	case r.Protection != nil:
-		return a.confirmAndProtect(ctx, c, r)
-	case len(r.Codes) > 0:
-		result, err = a.resynchroniseAuthenticator(ctx, c, r.Codes)
-	default:
-		result, err = a.attemptPhoneConfirmation(ctx, c, r.Code, nil)
-	}
-	return a.confirmationAnswer(c, result, err)
 }
 
 const recoveryKeyID = account.RecoveryKeyID

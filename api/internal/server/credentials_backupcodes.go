@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"strongroom.internal/api/internal/attempt"
@@ -36,11 +35,16 @@ func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error
 		return nil, err
 	}
 
-	answer, err := a.commitNewCredential(ctx, c, account.Command{MakeBackupCodes: q})
-	if err == nil && !answer.Replayed { // else another set was made, and shown before
+	cmd := account.Command{MakeBackupCodes: q}
+	answer, err := a.commitNewCredential(ctx, c, cmd)
+	if err != nil {
+		return nil, err
+	}
+
+	if !answer.Replayed { // else another set was made, and shown before
 		answer.Issued.BackupCodes = wire.NewSecret(strings.Join(shown, "\n"))
 	}
-	return answer, err
+	return answer, a.addNextPermit(ctx, c, cmd, answer)
 }
 
 // verifyBackupCode checks a backup code, or a code of a temporary pass that officers have issued. If the request names
@@ -98,15 +102,6 @@ func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verificatio
 		return &wire.Answer{Outcome: wire.Ended, Entry: result.Entry}, nil // repeated, and the sign-in is forgotten
 	case x.Purpose == account.ForPasswordReset:
 		return a.grantPasswordReset(ctx, c, r) // nobody has checked a password: this is never accepted
-	case r.Trust != nil:
-		trusted, err := a.trustBrowser(ctx, c, r.SignIn, r.Trust)
-		if errors.Is(err, node.ErrStepUp) { // as for a pass, which only signs in. The code is spent, so it must count
-			return answer, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		answer.Issued = trusted.Issued
 	}
 	return answer, nil
 }

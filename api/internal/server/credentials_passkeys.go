@@ -145,7 +145,8 @@ func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*
 	}
 
 	q := &account.AddPasskey{
-		Name: r.Name, Challenge: r.Passkey.SignIn, ClientData: made.ClientDataJSON, Attestation: made.AttestationObject, SignIn: c.StepUp,
+		Name: r.Name, Challenge: c.splitSignInID(r.Passkey.SignIn),
+		ClientData: made.ClientDataJSON, Attestation: made.AttestationObject, SignIn: c.StepUp,
 		Invitation: c.invitation, Transports: account.ParseTransports(made.Transports),
 	}
 
@@ -156,7 +157,7 @@ func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*
 		return nil, err
 	}
 
-	answer, err := a.commitNewCredential(ctx, c, account.Command{AddPasskey: q})
+	answer, err := a.commitNewCredential(ctx, c, account.Command{AddPasskey: q, CreateAccount: c.createAccount})
 	switch {
 	case errors.Is(err, node.ErrPolicy):
 		return nil, errNoPasskeys
@@ -205,7 +206,7 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 		return answer, err
 	}
 
-	state, policy, err := a.readAccountAndPolicy(ctx, c)
+	state, _, err := a.readAccountAndPolicy(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -218,12 +219,6 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 			answer.Entry = result.Entry // its receipt has the challenge
 		}
 		return answer, err
-	case r.Trust != nil && !state.Passkeys.Only && !policy.PasskeyRequired: // otherwise its token would never count
-		trusted, err := a.trustBrowser(ctx, c, r.SignIn, r.Trust)
-		if err != nil {
-			return nil, err
-		}
-		answer.Issued = trusted.Issued
 	}
 	return answer, nil
 }

@@ -27,7 +27,7 @@ func (a *API) addPhone(ctx context.Context, c *call, r *wire.NewCredential) (*wi
 		return nil, err
 	}
 
-	answer, err := a.commitNewCredential(ctx, c, account.Command{AddPhone: &account.AddPhone{
+	answer, err := a.commitNewCredential(ctx, c, account.Command{CreateAccount: c.createAccount, AddPhone: &account.AddPhone{
 		Phone: account.Phone{ID: id, Number: number, Label: r.Name}, SignIn: c.StepUp, Guarded: true,
 	}})
 	if err != nil || r.Phone.Channel == "" {

@@ -19,6 +19,7 @@
 //
 //	verifications*.go  whether a proof is right: the table in verifications_kinds.go has a row for each kind
 //	signins*.go        sign-ins, the codes that are sent for them, and the proofs that finish them
+//	permits.go         the one value that lets a user in, and its check; internal/permit has its text
 //	proofs.go          what an answer says about the proof that was accepted
 //	accounts*.go       accounts: protection, passwords, recoveries, suspension, two-step verification, management
 //	credentials*.go    one file for each kind of credential
@@ -30,11 +31,12 @@
 // # Shared by all
 //
 //	api.go           the type API and its configuration
-//	compat.go        what only the data of an earlier release needs
+//	compat.go        what only the data of an earlier release needs, or the clients of the last one
 //	http_limits.go   every bound, and the checks of names and ids
 //	http_quota.go    which quota of internal/limit a request uses
 //	http_stream.go   server-sent events
 //	http_metrics.go  Prometheus metrics
+//	http_stepup.go   the header Step-Up
 //	http_policy.go   names the setting behind a refusal
 //	http_pages.go    /docs, /openapi.json and /metrics
 package server

@@ -13,6 +13,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"strongroom.internal/api/internal/permit"
 	"strongroom.internal/api/wire"
 )
 
@@ -166,8 +167,17 @@ func (d *document) add(tag string, o operation) *huma.Operation {
 	if o.changesAccount() {
 		op.Parameters = append(op.Parameters, idempotencyKeyParameter)
 	}
-	if o.changesAccount() && o.allowed&enroller != 0 {
+	if o.takesStepUp() {
 		op.Parameters = append(op.Parameters, stepUpParameter)
+	}
+	if o.name == deleteAccountOperation.name || o.name == turnOffOperation.name {
+		op.Parameters = append(op.Parameters, withoutOwnerParameter)
+	}
+	if o.name == deleteAccountOperation.name {
+		op.Parameters = append(op.Parameters, evenIfSuspendedParameter)
+	}
+	if o.name == "get-account" {
+		op.Parameters = append(op.Parameters, knownAccountsOnlyParameter)
 	}
 	if o.allowed&helpdesk != 0 && o.method() != "GET" {
 		op.Parameters = append(op.Parameters, onBehalfOfParameter)
@@ -372,7 +382,21 @@ var (
 			"Five different wrong codes in 24 hours then cause a warning, and the notice sign_in.wrong_codes.",
 	}
 	stepUpParameter = &huma.Param{
-		Name: "Step-Up", In: "header", Schema: &huma.Schema{Type: "string", MaxLength: &one128},
-		Description: "The id of a sign-in that a code has just finished. Some changes need it.",
+		Name: "Step-Up", In: "header", Schema: &huma.Schema{Type: "string", MaxLength: new(permit.MaxLength)},
+		Description: "The permit of the user who asks. Some changes need one from a code of the last ten minutes. " +
+			"The id of a finished sign-in works too, exactly as its beginning has returned it.",
+	}
+	withoutOwnerParameter = &huma.Param{
+		Name: wire.WithoutOwnerHeader, In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "Send true if your support asks, and not the user. That begins a wait, in which the owner can stop it.",
+	}
+	evenIfSuspendedParameter = &huma.Param{
+		Name: wire.EvenIfSuspendedHeader, In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "Send true to delete a suspended account. Its suspension ends with it.",
+	}
+	knownAccountsOnlyParameter = &huma.Param{
+		Name: wire.KnownAccountsOnlyHeader, In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "Send true in a tool whose users type names. A name without an account then always gets the " +
+			"problem not-found, and no change creates the account by itself. It works for all operations.",
 	}
 )

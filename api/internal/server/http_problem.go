@@ -101,6 +101,22 @@ var problems = []problemKind{
 		err: node.ErrWarningsChanged, name: "warnings-changed", status: 409,
 		title: "The account's warnings have changed: read them again, and show them to the owner",
 	},
+	{err: errPermitEnded, name: "permit-ended", status: 403, title: "The session has ended: sign in again"},
+	{err: errUserSuspended, name: "suspended", status: 403, title: "The account is suspended"},
+	{err: errEnrolmentNeeded, name: "enrolment-needed", status: 403, title: "Set up a second factor first"},
+	{
+		err: errNoWorkingFactor, name: "no-working-factor", status: 403,
+		title: "The account needs a second factor, and has none that works: ask your support",
+	},
+	{
+		err: errBehindMark, name: "behind-mark", status: 403, detail: true,
+		title: "The account's second factor or suspension is missing from this cluster: ask your support",
+	},
+	{err: errRenamed, name: "renamed", status: 403, title: "This name no longer belongs to the account's owner"},
+	{
+		err: errOtherCase, name: "name-differs-by-case", status: 409,
+		title: "Another account has this name in other case: use its spelling, or set case_sensitive_names",
+	},
 	{err: errNoTenant, name: "forbidden", status: 403, title: "Operators and officers must name the tenant, with the header Tenant or with --tenant"},
 	{err: node.ErrGrant, name: "grant", status: 403, title: "The grant is unknown, was used, or is too old"},
 	{err: node.ErrNotApproved, name: "not-approved", status: 403, title: "Operators have not approved a node with exactly these keys"},

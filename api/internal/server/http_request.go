@@ -12,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"strongroom.internal/api/internal/permit"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
@@ -24,6 +25,10 @@ type call struct {
 	ID             string // the id in the path, such as that of a credential
 	IdempotencyKey string // empty: none
 	StepUp         string // id of the sign-in that proved a fresh second factor
+
+	stepUpHeader string // as it was sent
+	stepUpSuffix string // the secret that follows the id in StepUp, unchecked
+	signInSuffix string // the secret that follows the id of the sign-in that the request is about, unchecked
 
 	officer    string // the caller's name among the tenant's officers, if they ask as one
 	onBehalfOf string // the account of the person at a help desk
@@ -48,6 +53,15 @@ func (c *call) extendIdempotencyKey(what string) {
 		c.IdempotencyKey += " " + what // no client can send a key with a space
 	}
 }
+
+// splitSignInID returns the id of the sign-in that the request is about, and keeps the secret that may follow it.
+func (c *call) splitSignInID(text string) (id string) {
+	id, c.signInSuffix = permit.SplitSignInID(text)
+	return id
+}
+
+// hasIntent reports whether the request has a header such as wire.WithoutOwnerHeader.
+func (c *call) hasIntent(header string) bool { return c.r.Header.Get(header) == "true" }
 
 // pathValue returns a variable of the URL's path. It is for those that have no field in call.
 func (c *call) pathValue(name string) string { return c.r.PathValue(name) }

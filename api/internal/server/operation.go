@@ -75,6 +75,9 @@ func newRawOperation[Q any](
 		if err := a.resolveTenantAndAccount(r.Context(), exchangeFromContext(r.Context()).operation, c); err != nil {
 			return err
 		}
+		if err := a.checkStepUp(r.Context(), exchangeFromContext(r.Context()).operation, c); err != nil {
+			return err
+		}
 		if err := a.readClaims(r.Context(), c); err != nil {
 			return err
 		}

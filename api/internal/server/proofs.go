@@ -20,7 +20,7 @@ func (a *API) addProofToAnswer(ctx context.Context, c *call, signIn string, answ
 		return &wire.Answer{Outcome: wire.Ended, Entry: answer.Entry}, nil
 	}
 	answer.Proof = proofOfSignIn(state, x)
-	return answer, nil
+	return answer, a.addPermitOfSignIn(ctx, c, signIn, answer)
 }
 
 // markIfRenamed copies the flag Renamed to an answer. The flag warns the front-end that the account's name no longer
@@ -36,10 +36,11 @@ func (a *API) markIfRenamed(ctx context.Context, c *call, answer *wire.Answer) (
 	return answer, nil
 }
 
-// proofOfSignIn describes the second factor that finished a sign-in. It returns nil if the sign-in isn't verified, or
-// if it has authorised the removal of that same factor.
+// proofOfSignIn describes the second factor that finished a sign-in. It returns nil if the sign-in isn't verified, if
+// its code was typed elsewhere, or if it has authorised the removal of that same factor.
 func proofOfSignIn(state *account.State, x *account.SignIn) *wire.Proof {
-	if x.End != account.Verified || x.HasOutlivedFactor {
+	isOfAnotherClient := x.IsFinishedElsewhere && x.Purpose != account.ForLegacy
+	if x.End != account.Verified || x.HasOutlivedFactor || isOfAnotherClient {
 		return nil
 	}
 	proof := wireProof(state, x.Prover(), x.Purpose)

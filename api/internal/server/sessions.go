@@ -3,8 +3,6 @@ package server
 import (
 	"context"
 	"crypto/ed25519"
-	"encoding/base64"
-	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -20,7 +18,7 @@ answer. Every node checks the grant's signature, the session, the verifier and t
 A grant works once. A second use has the outcome spent, and from then on confirm has the outcome ended.`, (*API).issueToken),
 	newOperation("DELETE /v1/accounts/{account}/sessions/{id}", verifier|enroller|helpdesk|operator,
 		"end-session", "Revoke one or all sessions", `
-It needs no proof, and takes effect on every node with the next request. The id all also cancels open sign-ins and revokes all earlier proofs.
+It needs no proof, and takes effect on every node with the next request. The id all also cancels open sign-ins and revokes all earlier proofs and permits.
 It revokes all trusted browsers too. Applications without back-channel logout keep their own sessions.`,
 		(*API).endSession),
 }
@@ -40,21 +38,6 @@ func parseNewSession(r *wire.NewSession, begin *account.Begin) (*account.NewSess
 		q.Uses = append(q.Uses, account.SessionUse{Kind: use.Kind, Minutes: uint16(use.Minutes), Continues: use.Continues})
 	}
 	return q, validateTexts("session.password_mark", r.PasswordMark)
-}
-
-// parseStepUp parses the header Step-Up: the id of a sign-in and, optionally, a colon and the signature of its
-// session's key.
-func (c *call) parseStepUp(values []string) error {
-	id, encoded, isSigned := strings.Cut(values[0], ":")
-	if len(values) > 1 || !isValidID(id) {
-		return invalidField("Step-Up", "must be the id of one sign-in")
-	}
-	signature, err := base64.RawURLEncoding.DecodeString(encoded)
-	if isSigned && (err != nil || len(signature) != ed25519.SignatureSize) {
-		return invalidField("Step-Up", "must have an Ed25519 signature after its colon, in base64url without padding")
-	}
-	c.StepUp, c.StepUpSignature = id, string(signature)
-	return nil
 }
 
 func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*wire.Answer, error) {
@@ -149,7 +132,15 @@ func (a *API) addSessionOfGrant(ctx context.Context, c *call, g *account.TokenGr
 }
 
 func (a *API) endSession(ctx context.Context, c *call, _ *none) (*wire.Answer, error) {
-	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{EndSession: &account.EndSession{Session: c.ID}})
+	cmd := account.Command{EndSession: &account.EndSession{Session: c.ID}}
+	if c.ID == wire.AllSessions { // a user without an account can have permits too
+		var err error
+		if cmd.CreateAccount, err = a.shouldCreateAccount(c); err != nil {
+			return nil, err
+		}
+	}
+
+	answer, _, err := a.commitAndAnswer(ctx, c, cmd)
 	return answer, err
 }
 

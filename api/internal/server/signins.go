@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"strings"
 	"time"
@@ -18,12 +17,14 @@ const maxWait = 30
 
 var signInOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/sign-ins", verifier, "begin-sign-in", "Begin a sign-in", `
-You have checked the password. You get the notice sign_in.begun with the ids of the trusted devices: push it to them. They
-prompt their owner.
+You have checked the password. Send the user's mark, and the cluster decides. With permit, let the user in. With id, ask
+for a code. These problems refuse the user: suspended, enrolment-needed, no-working-factor, behind-mark, renamed and
+name-differs-by-case. Without mark, the sign-in asks for a code, and doesn't reveal whether the account exists.
+
+You get the notice sign_in.begun with the ids of the trusted devices: push it to them. They prompt their owner.
 
 If the device or browser is trusted already, add its proof: `+"`signed`, or `browser` with `browser_token`"+`. If the proof
-is right, the state is trusted: let the user in, unless renamed is set. If the proof is wrong, the sign-in
-waits for a code.
+is right, the state is trusted, and the response has a permit. If the proof is wrong, the sign-in waits for a code.
 
 Nodes don't remember challenges, so the same signature is right again. Take the challenge from your own session, never from the
 device, and use it once.
@@ -35,6 +36,7 @@ An account has at most eight open sign-ins, and two for a password reset. One mo
 Devices are notified of at most five sign-ins in ten minutes that nobody allows, denies or finishes. Two of them can
 be password resets. Cancelling a sign-in doesn't answer it. The account lists further sign-ins, and a device can allow them.`,
 		(*API).beginSignIn).withStatusCreated(),
+	checkPermitOperation,
 	newOperation("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
 With wait, the response comes when the owner has decided, or after that many seconds. After allowed, the user
 still has to type the code. If the state becomes finished while you wait, another request has finished the sign-in: don't
@@ -52,120 +54,6 @@ mistake doesn't count.`, (*API).decideSignIn),
 Call it when you deny a user access without asking for a second factor, so that auditors see it. It doesn't count towards the lockout, and
 notifies no device. Don't report what the cluster has rejected: that is logged already.`,
 		(*API).reportRefusal),
-}
-
-func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wire.SignIn, error) {
-	begin := account.Begin{Purpose: account.ForDevice}
-	if r.Purpose != "" {
-		begin.Purpose = account.ParsePurpose(strings.ReplaceAll(r.Purpose, "_", "-"))
-	}
-
-	if d := r.Device; d != nil {
-		if err := validateTexts("device.kind", d.Kind, "device.name", d.Name, "device.model", d.Model, "device.platform", d.Platform,
-			"device.system_version", d.SystemVersion); err != nil {
-			return nil, err
-		}
-		if d.ID != "" && !isValidID(d.ID) {
-			return nil, invalidField("device.id", idRule)
-		}
-		begin.Own = d.ID
-		begin.Device = account.NewDevice{
-			Kind: d.Kind, Name: d.Name, Model: d.Model, Platform: d.Platform, SystemVersion: d.SystemVersion,
-		}
-	}
-
-	if err := validateTexts("service", r.Service); err != nil {
-		return nil, err
-	}
-	begin.Service = r.Service
-
-	if r.Address != "" {
-		address, err := netip.ParseAddr(r.Address)
-		if err != nil {
-			return nil, invalidField("address", "must be an IP address")
-		}
-		begin.Place = a.node.Locate(address)
-	}
-
-	if !r.Browser.IsZero() && r.BrowserToken.IsZero() {
-		return nil, invalidField("browser", "needs browser_token")
-	}
-
-	var err error
-	if begin.Passkey, err = a.parsePasskeyChallengeRequest(ctx, c, r, begin.Purpose); err != nil {
-		return nil, err
-	}
-	if begin.Session, err = parseNewSession(r.Session, &begin); err != nil {
-		return nil, err
-	}
-
-	if r.Signed != nil || !r.BrowserToken.IsZero() {
-		c.session = begin.Session
-		if x, err := a.signInIfTrusted(ctx, c, r, begin.Purpose); x != nil || err != nil {
-			return x, err
-		}
-		// The signature was not right. So begin.Own stays as it is: anybody can name a device, and its owner must be told.
-	}
-
-	if begin.SignIn, err = a.node.NewID(); err != nil {
-		return nil, err
-	}
-	if begin.Nonce, err = a.node.Draw(account.NonceSize); err != nil {
-		return nil, err
-	}
-
-	state, result, err := a.commitAndReadAccount(ctx, c, account.Command{Begin: &begin})
-	if err != nil {
-		return nil, err
-	}
-	return a.findWireSignIn(c, state, result.Credential, result.Entry)
-}
-
-// signInIfTrusted signs a person in at once if the request proves a trusted device or browser. It returns nil if the
-// proof isn't accepted.
-func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, purpose account.Purpose) (*wire.SignIn, error) {
-	if purpose != account.ForDevice && purpose != account.ForBrowser {
-		return nil, invalidField("purpose", "must be device or browser with a proof of trust: this purpose needs a code")
-	}
-	if err := requireExactlyOne("signed and browser_token", r.Signed != nil, !r.BrowserToken.IsZero()); err != nil {
-		return nil, err
-	}
-
-	verification := &wire.Verification{Signed: r.Signed, Browser: r.Browser, BrowserToken: r.BrowserToken}
-	kind, err := findProofKind(verification)
-	if err != nil {
-		return nil, err
-	}
-
-	if policy, err := a.node.Policy(c.Tenant); err != nil || policy.RefusesEveryProof(c.Rules) {
-		return nil, err // the sign-in is refused next, and one refusal has one entry
-	}
-
-	proof := *c
-	a.setOccasion(&proof, account.Occasion{Application: r.Service, Purpose: purpose}, r.Address)
-	if r.Device != nil {
-		proof.Claims.Origin.Browser = r.Device.Name
-	}
-	proof.extendIdempotencyKey("trust")
-	answer, err := a.verifyProof(ctx, &proof, kind, verification)
-	if errors.Is(err, node.ErrRefusedByRule) { // the trust stays, for other applications
-		return nil, nil
-	}
-	if err != nil || answer.Outcome != wire.Accepted {
-		return nil, err
-	}
-
-	state, _, err := a.readAccountAndPolicy(ctx, &proof)
-	if err != nil {
-		return nil, err
-	}
-
-	return &wire.SignIn{
-		State: wire.SignInTrusted, Purpose: hyphensToUnderscores(purpose.String()), Protection: state.Enrolment.Mode.String(), Device: r.Device,
-		Phones: []wire.PhoneChoice{}, BegunAt: a.node.Now().UTC().Truncate(time.Millisecond), Assurance: answer.Assurance,
-		Method: answer.Method, Credential: answer.Credential, Issued: answer.Issued, Entry: answer.Entry,
-		Proof: wireProof(state, answer.Credential, purpose), Renamed: answer.Renamed,
-	}, nil
 }
 
 func (a *API) reportRefusal(ctx context.Context, c *call, r *wire.Refusal) (*wire.Answer, error) {
@@ -187,6 +75,7 @@ func (a *API) getSignIn(ctx context.Context, c *call, r *wire.SignInQuery) (*wir
 		return nil, err
 	}
 
+	c.ID = c.splitSignInID(c.ID)
 	was := cmp.Or(r.Was, wire.SignInOpen)
 	end := a.node.Now().Add(time.Duration(r.Wait) * time.Second)
 	for {
@@ -212,7 +101,7 @@ func (a *API) getSignIn(ctx context.Context, c *call, r *wire.SignInQuery) (*wir
 }
 
 func (a *API) cancelSignIn(ctx context.Context, c *call, _ *none) (none, error) {
-	_, _, err := a.commitAndReadAccount(ctx, c, account.Command{Cancel: &account.Cancel{SignIn: c.ID}})
+	_, _, err := a.commitAndReadAccount(ctx, c, account.Command{Cancel: &account.Cancel{SignIn: c.splitSignInID(c.ID)}})
 	return none{}, err
 }
 
@@ -231,10 +120,20 @@ func (a *API) decideSignIn(ctx context.Context, c *call, r *wire.Decision) (*wir
 		return nil, invalidField("signed.by", idRule)
 	}
 
-	state, result, err := a.commitAndReadAccount(ctx, c, account.Command{Decide: &account.Decide{
+	c.ID = c.splitSignInID(c.ID)
+	q := &account.Decide{
 		SignIn: c.ID, Device: r.Signed.By, Allow: r.Decision == wire.Allow, Reason: reason,
 		Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
-	}})
+	}
+	var err error
+	q.IDSuffix, err = a.findSignedSuffix(ctx, c, c.ID, r.Signed, func(signIn *account.SignIn) []byte {
+		return account.DecisionMessage(c.Tenant, c.Account, signIn, q)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	state, result, err := a.commitAndReadAccount(ctx, c, account.Command{Decide: q})
 	if err != nil {
 		return nil, err
 	}
@@ -244,12 +143,37 @@ func (a *API) decideSignIn(ctx context.Context, c *call, r *wire.Decision) (*wir
 		return nil, err
 	}
 	if r.Decision == wire.Allow {
-		err = a.addSealedCodeToAnswer(ctx, c, answer, c.ID, r.Signed.By)
+		err = a.addSealedCodeToAnswer(ctx, c, answer, c.ID+q.IDSuffix, r.Signed.By)
 	}
 	return answer, err
 }
 
-// findWireSignIn returns a sign-in of an account, or ErrNotFound.
+// findSignedSuffix returns the secret that follows the sign-in's id in the request, if the device has signed the id with
+// it. A device gets the bare id from a notice, but a front-end may also pass on the id that it was given. messageFor
+// returns what the device signs for a sign-in.
+func (a *API) findSignedSuffix(
+	ctx context.Context, c *call, id string, signed *wire.Signed, messageFor func(*account.SignIn) []byte,
+) (string, error) {
+	if c.signInSuffix == "" {
+		return "", nil
+	}
+	state, policy, err := a.readCurrentAccountAndPolicy(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if state.SignIn(id) == nil || policy.Level < account.LevelPermits {
+		return "", nil
+	}
+
+	withSecret := *state.SignIn(id)
+	withSecret.ID += c.signInSuffix
+	if !state.IsSignedByDevice(signed.By, messageFor(&withSecret), signed.Signature) {
+		return "", nil
+	}
+	return c.signInSuffix, nil
+}
+
+// findWireSignIn returns a sign-in of an account, or ErrNotFound. Its id has the secret that the caller knows already.
 func (a *API) findWireSignIn(c *call, state *account.State, id string, entry int64) (*wire.SignIn, error) {
 	x := state.SignIn(id)
 	if x == nil {
@@ -266,6 +190,7 @@ func (a *API) findWireSignIn(c *call, state *account.State, id string, entry int
 	if x.Challenge != nil && x.Open(now) && policy.PasskeyRPID != "" {
 		w.Passkey = a.passkeyOptions(c, policy, state, x)
 	}
+	w.ID += c.signInSuffix
 	w.Proof = proofOfSignIn(state, x)
 	return w, nil
 }

@@ -3,13 +3,14 @@ package server
 import (
 	"context"
 
+	"strongroom.internal/api/internal/permit"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
 )
 
 func (a *API) sendCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire.Answer, error) {
-	c.language = r.Language
+	c.language, r.SignIn = r.Language, c.splitSignInID(r.SignIn)
 	switch {
 	case r.Signed != nil:
 		return a.resendSealedCode(ctx, c, r)
@@ -62,15 +63,24 @@ func (a *API) resendSealedCode(ctx context.Context, c *call, r *wire.CodeRequest
 	}
 
 	c.IdempotencyKey = ""
-	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{Fetch: &account.Fetch{
+	q := &account.Fetch{
 		SignIn: r.SignIn, Device: r.Signed.By, Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
-	}})
+	}
+	var err error
+	q.IDSuffix, err = a.findSignedSuffix(ctx, c, r.SignIn, r.Signed, func(signIn *account.SignIn) []byte {
+		return account.FetchMessage(c.Tenant, c.Account, signIn, q)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{Fetch: q})
 	if err != nil {
 		return nil, err
 	}
 
 	answer := doneAnswer(result)
-	if err := a.addSealedCodeToAnswer(ctx, c, answer, r.SignIn, r.Signed.By); err != nil {
+	if err := a.addSealedCodeToAnswer(ctx, c, answer, r.SignIn+q.IDSuffix, r.Signed.By); err != nil {
 		return nil, err
 	}
 	if answer.SealedCode == nil {
@@ -83,8 +93,10 @@ func (a *API) resendSealedCode(ctx context.Context, c *call, r *wire.CodeRequest
 // key, so that nobody who relays it can read it. Call it after the log entry about the code is committed. If the code
 // is no longer valid by then, the answer gets none.
 //
-// The format is that of hsm.Pool.SealSent. The info string is account.CodeInfo.
-func (a *API) addSealedCodeToAnswer(ctx context.Context, c *call, answer *wire.Answer, signIn, device string) error {
+// The format is that of hsm.Pool.SealSent. The info string is account.CodeInfo, with the sign-in's id as the device
+// has signed it.
+func (a *API) addSealedCodeToAnswer(ctx context.Context, c *call, answer *wire.Answer, signedID, device string) error {
+	signIn, _ := permit.SplitSignInID(signedID)
 	state, err := a.node.Account(c.Tenant, c.Account)
 	if err != nil {
 		return err
@@ -112,7 +124,7 @@ func (a *API) addSealedCodeToAnswer(ctx context.Context, c *call, answer *wire.A
 	}
 
 	answer.SealedCode, err = a.node.Pool.SealSent(ctx, code, recipient,
-		account.CodeInfo(c.Tenant, c.Account, signIn, device, n))
+		account.CodeInfo(c.Tenant, c.Account, signedID, device, n))
 	if err != nil {
 		return node.ModuleError("sealing a code to a device", err)
 	}

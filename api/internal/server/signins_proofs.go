@@ -24,7 +24,9 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 		if device == nil {
 			return nil, invalidField("trust", "is required with text_proof: it has the key that signed")
 		}
-		proof.TextProof = &attempt.TextProof{Phone: r.TextProof.By, Key: device.PublicKey, Signature: r.TextProof.Signature}
+		proof.TextProof = &attempt.TextProof{
+			Phone: r.TextProof.By, Key: device.PublicKey, Signature: r.TextProof.Signature, IDSuffix: c.signInSuffix,
+		}
 	} else if proof.Code, err = parseCode("code", r.Code); err != nil {
 		return nil, err
 	}
@@ -71,12 +73,6 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 		}
 		answer.Issued, err = a.issueDeviceBinding(ctx, c, result.Credential)
 		return answer, err
-	case r.Trust != nil:
-		trusted, err := a.trustBrowser(ctx, c, r.SignIn, r.Trust)
-		if err != nil {
-			return nil, err
-		}
-		answer.Issued = trusted.Issued
 	}
 	return answer, nil
 }

@@ -15,8 +15,10 @@ import (
 
 var verificationOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/verifications", verifier, "verify", "Verify a code, a passkey or another proof", `
-Send exactly one proof. Let the user in only if the outcome is accepted, without renamed. If you have begun a sign-in,
-the response must also have proof: otherwise sign_in was missing, and the owner's Don't Allow hasn't counted. A wrong code counts towards the lockout: after 33
+Send exactly one proof, with the id of its sign-in. Let the user in only if the response has a permit. For ten seconds,
+the same proof gets the same response again, so a double click does no harm.
+
+A wrong code counts towards the lockout: after 33
 wrong codes of six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A name without
 an account is answered like one with an account, and no proof is right for it.
 
@@ -48,7 +50,11 @@ about them, so ask all nodes and trust the majority.`, (*API).getReceipt),
 }
 
 func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	r.Code = normalizeCode(r.Code)
+	r.Code, r.SignIn = normalizeCode(r.Code), c.splitSignInID(r.SignIn)
+	if c.signInSuffix != "" && !classifyTypedCode(r) {
+		return &wire.Answer{Outcome: wire.Wrong}, nil
+	}
+
 	kind, err := findProofKind(r)
 	if err != nil {
 		return nil, err
@@ -58,6 +64,14 @@ func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.
 	}
 	if err := a.refusePendingPhone(ctx, c, r.Credential); err != nil {
 		return nil, err
+	}
+
+	if c.signInSuffix != "" && (r.Trust == nil || r.Trust.Device == nil) { // a new device's seed is shown once
+		err := a.setProofMAC(ctx, c, r.SignIn+c.signInSuffix,
+			r.Code.Reveal(), r.Credential, r.BackupCode.Reveal(), r.Passkey)
+		if err != nil {
+			return nil, err
+		}
 	}
 
 	if r.BrowserToken.IsZero() {
@@ -108,6 +122,7 @@ func (a *API) verifyProof(ctx context.Context, c *call, kind *proofKind, r *wire
 		a.metrics.accepted.WithLabelValues(answer.Method).Inc()
 	}
 	if r.SignIn != "" {
+		a.trustBrowserOfSignIn(ctx, c, r, answer)
 		return a.addProofToAnswer(ctx, c, r.SignIn, answer)
 	}
 	return answer, nil

@@ -33,6 +33,29 @@ func parseCode(field string, typed wire.Secret) (otp.Code, error) {
 	return code, nil
 }
 
+// classifyTypedCode lets a front-end have one field for all that a user types. It moves a backup code from code to its
+// own field. It returns false for a typo: a request whose code can't be right, or that has no proof at all.
+func classifyTypedCode(r *wire.Verification) (isPlausible bool) {
+	if r.Code.IsZero() {
+		return slices.ContainsFunc(proofKinds, func(kind proofKind) bool { return kind.isIn(r) })
+	}
+	if _, err := otp.ParseCode(r.Code.Reveal()); err == nil {
+		return true
+	}
+
+	backupCode, err := typed.ParseBackupCode(r.Code.Reveal())
+	if err != nil {
+		return false
+	}
+	backupCode.Destroy()
+
+	if !r.BackupCode.IsZero() || r.Credential != "" {
+		return false
+	}
+	r.Code, r.BackupCode = wire.Secret{}, r.Code
+	return true
+}
+
 // trailingDigits are the digits at the end of a text, which may be a code.
 type trailingDigits struct {
 	digits string // normalized; at most otp.MaxDigits

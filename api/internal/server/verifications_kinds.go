@@ -32,14 +32,14 @@ var proofKinds = []proofKind{
 	{
 		field:          "code",
 		isIn:           func(r *wire.Verification) bool { return !r.Code.IsZero() && !isTwoStepCode(r.Code) },
-		extras:         []string{"credential", "sign_in", "trust"},
+		extras:         []string{"credential", "sign_in", "trust", "remember"},
 		verify:         (*API).verifyCode,
 		verifyInSignIn: (*API).finishSignIn,
 	},
 	{
 		field:          "code",
 		isIn:           func(r *wire.Verification) bool { return isTwoStepCode(r.Code) },
-		extras:         []string{"credential", "sign_in", "trust"},
+		extras:         []string{"credential", "sign_in", "trust", "remember"},
 		validate:       refuseCredentialWithTwoStepCode,
 		verify:         (*API).verifyTwoStepCode,
 		verifyInSignIn: (*API).finishSignIn, // refuses it as too short
@@ -48,7 +48,7 @@ var proofKinds = []proofKind{
 	{
 		field:  "passkey",
 		isIn:   func(r *wire.Verification) bool { return r.Passkey != "" },
-		extras: []string{"sign_in", "trust"},
+		extras: []string{"sign_in", "trust", "remember"},
 		verify: (*API).verifyPasskey,
 		method: wire.MethodPasskey,
 	},
@@ -83,7 +83,7 @@ var proofKinds = []proofKind{
 	{
 		field:  "backup_code",
 		isIn:   func(r *wire.Verification) bool { return !r.BackupCode.IsZero() },
-		extras: []string{"sign_in", "trust"},
+		extras: []string{"sign_in", "trust", "remember"},
 		verify: (*API).verifyBackupCode,
 	},
 	{
@@ -117,6 +117,7 @@ func listExtraFields(r *wire.Verification) []extraField {
 		{"credential", r.Credential != ""},
 		{"sign_in", r.SignIn != ""},
 		{"trust", r.Trust != nil},
+		{"remember", r.Remember},
 		{"browser", !r.Browser.IsZero()},
 		{"service", r.Service != ""},
 		{"address", r.Address != ""},
@@ -159,6 +160,8 @@ func (k *proofKind) validateFields(r *wire.Verification) error {
 	switch {
 	case r.Trust != nil && r.SignIn == "":
 		return invalidField("trust", "needs sign_in")
+	case r.Remember && (r.SignIn == "" || r.Trust != nil):
+		return invalidField("remember", "needs sign_in, and can't be combined with trust")
 	case r.Credential != "" && !isValidID(r.Credential):
 		return invalidField("credential", idRule)
 	case k.validate != nil:

@@ -97,7 +97,9 @@ func (o *connection) resolveClientConfig() (client.Config, error) {
 	o.credentials, o.resolvedNodes = credentials, nodes
 	config, err := o.loadClientTLS()
 	attempt := max(o.timeout, defaultTimeout) / attemptsPerTimeout
-	return client.Config{Nodes: nodes, TLS: config, Timeout: o.timeout, AttemptTimeout: attempt}, err
+	return client.Config{
+		Nodes: nodes, TLS: config, Timeout: o.timeout, AttemptTimeout: attempt, KnownAccountsOnly: true,
+	}, err
 }
 
 // loadClientTLS reads credentials: the SSH key of an operator, or the folder of another client.

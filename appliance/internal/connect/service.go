@@ -170,7 +170,7 @@ func (s *service) createClientWithKey(key client.Folder) (*client.Client, error)
 	if s.renewsKey(key) && platform.CheckAccess(string(key), platform.Write) != nil {
 		s.log.Warn(`the key will expire, because this connector can't write its folder. See "Replicas" in agent.md`, "folder", key)
 	}
-	cluster, err := client.New(client.Config{Nodes: s.config.Nodes, TLS: credentials})
+	cluster, err := client.New(client.Config{Nodes: s.config.Nodes, TLS: credentials, KnownAccountsOnly: true})
 	if err == nil {
 		s.onClose(cluster.Close)
 	}

@@ -99,7 +99,7 @@ func (x *installation) connectToCluster() (*client.Client, error) {
 	if err := errors.Join(errKey, errNodes); err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{Nodes: nodes, TLS: credentials})
+	return client.New(client.Config{Nodes: nodes, TLS: credentials, KnownAccountsOnly: true})
 }
 
 func (x *installation) readAccounts(ctx context.Context) error {

@@ -110,7 +110,7 @@ func inviteGuest(ctx context.Context) (l letters.Link, err error) {
 	if err != nil {
 		return l, err
 	}
-	cluster, err := client.New(client.Config{Nodes: []string{labNode}, TLS: key})
+	cluster, err := client.New(client.Config{Nodes: []string{labNode}, TLS: key, KnownAccountsOnly: true})
 	if err != nil {
 		return l, err
 	}

@@ -159,6 +159,7 @@ func (n *ServedNode) newClientAt(address, identity string) *client.Client {
 	rig.Check(n.T, err)
 	c, err := client.New(client.Config{
 		Nodes: []string{address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience,
+		KnownAccountsOnly: true, // as in every connector
 	})
 	rig.Check(n.T, err)
 	n.T.Cleanup(c.Close)
