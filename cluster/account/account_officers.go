@@ -144,7 +144,7 @@ func (q *InviteToAdd) decide(policy Policy, prev *State, cmd *Command) Decision 
 }
 
 func (q *Resume) decide(policy Policy, prev *State, cmd *Command) Decision {
-	refusal := prev.checkNewActOfOfficers(policy, cmd)
+	refusal := prev.checkActOfOfficersOrOperators(policy, cmd)
 	if refusal == Done && len(q.Credentials) == 0 && prev.Person.Suspension.Alone {
 		refusal = Suspended // otherwise the log would say that the account was resumed
 	}
@@ -152,6 +152,86 @@ func (q *Resume) decide(policy Policy, prev *State, cmd *Command) Decision {
 		return logOnly(prev, cmd, verdict{outcome: refusal})
 	}
 	return q.lift().decide(policy, prev, cmd)
+}
+
+func (q *RemoveFactors) decide(policy Policy, prev *State, cmd *Command) Decision {
+	refusal := prev.checkActOfOfficersOrOperators(policy, cmd)
+	if refusal == Done {
+		refusal = q.Check(policy, prev)
+	}
+	if refusal != Done {
+		return logOnly(prev, cmd, verdict{outcome: refusal})
+	}
+
+	next := nextState(prev, cmd)
+	var notices []Notice
+	for _, id := range q.Credentials {
+		notices = append(notices, next.removeFactor(policy, prev, id)...)
+	}
+	isWaitStarted := next.startWaitIfNoFactor(policy, prev, cmd, "")
+
+	decision := saveState(next, cmd, verdict{outcome: Done, subject: q.Credentials[0]})
+	for _, id := range q.Credentials[1:] {
+		decision.logRevocation(q.operationName(), id, nil)
+	}
+	decision.addNotices(cmd, notices...)
+	if isWaitStarted {
+		decision.notifyOfRemovalWait(cmd, prev)
+	}
+	return decision
+}
+
+// Check returns Done if the factors can be removed from the account, and otherwise the refusal. A protection that the
+// owner has turned on, passkeys only or two-factor protection, never ends this way.
+func (q *RemoveFactors) Check(policy Policy, state *State) Outcome {
+	isNoFactor := func(id string) bool { return !state.isFactor(id) }
+	isPhoneThatStays := func(phone Phone) bool { return phone.isFactor() && !slices.Contains(q.Credentials, phone.ID) }
+	distinct := slices.Compact(slices.Sorted(slices.Values(q.Credentials)))
+
+	switch {
+	case policy.Level < LevelPermits:
+		return RefusedByPolicy
+	case state.Passkeys.Only:
+		return KeysOnly
+	case state.Enrolment.Mode == TwoStep:
+		return TwoStepOn
+	case slices.ContainsFunc(q.Credentials, isNoFactor), len(distinct) < len(q.Credentials):
+		return NotFound
+	case state.Enrolment.Mode == TwoFactor && !slices.ContainsFunc(state.Phones, isPhoneThatStays):
+		return LastPhone
+	case policy.NoticesFull: // the owner wouldn't be told
+		return Full
+	}
+	return Done
+}
+
+// removeFactor removes one of prev's factors, and returns the notices that tell its owner. s is the new state.
+func (s *State) removeFactor(policy Policy, prev *State, id string) []Notice {
+	switch seed, passkey, phone := prev.Find(id), prev.Passkey(id), prev.Phone(id); {
+	case seed != nil:
+		s.removeCredential(policy, s.credentialIndex(id))
+		return []Notice{credentialRemovedNotice(prev, seed)}
+	case passkey != nil:
+		s.removePasskeys(func(other string) bool { return other == id })
+		return []Notice{prev.passkeyNotice(NoticeDeviceRemoved, passkey)}
+	case phone != nil:
+		s.Phones = copyWithout(s.Phones, func(other Phone) bool { return other.ID == id })
+		s.revokeChannelCodes(PhoneChannel(id))
+		return prev.listPhoneRemovedNotices(policy, phone, s.Time)
+	}
+
+	s.removeBackupCodes()
+	return []Notice{prev.backupCodesNotice(NoticeDeviceRemoved)}
+}
+
+// checkActOfOfficersOrOperators is checkNewActOfOfficers for the acts that the operators approve if the tenant isn't
+// managed.
+func (s *State) checkActOfOfficersOrOperators(policy Policy, cmd *Command) Outcome {
+	isForOperators := policy.Level >= LevelPermits && !policy.Managed
+	if isForOperators && s.Management.Erase == 0 {
+		return Done
+	}
+	return s.checkNewActOfOfficers(policy, cmd)
 }
 
 // checkNewActOfOfficers returns Done if officers may give the account a temporary pass or an invitation, or lift its

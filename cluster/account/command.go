@@ -116,6 +116,8 @@ type Command struct {
 	InviteToAdd *InviteToAdd `cbor:"-"`
 	Resume      *Resume      `cbor:"-"`
 
+	RemoveFactors *RemoveFactors `cbor:"-"`
+
 	AddPasskey    *AddPasskey    `cbor:"72,keyasint,omitempty"`
 	VerifyPasskey *VerifyPasskey `cbor:"73,keyasint,omitempty"`
 	SetKeysOnly   *SetKeysOnly   `cbor:"74,keyasint,omitempty"`

@@ -99,9 +99,9 @@ func (*InviteToAdd) validate(*validation) {}
 
 func (*InviteToAdd) fingerprint() (kind uint8, about uint64) { return requestInviteToAdd, 0 }
 
-// Resume is the officers' command to lift the suspension of an account or of some credentials. It has the same effect
-// as when a client with the role enroller lifts it. It doesn't lift a suspension for having left the directory (see
-// DirectorySuspension).
+// Resume is the officers' command to lift the suspension of an account or of some credentials. It needs no step-up, so
+// it helps an owner whose only factor is suspended. From LevelPermits on, the operators approve it for a tenant that
+// isn't managed. It doesn't lift a suspension for having left the directory (see DirectorySuspension).
 type Resume struct {
 	Credentials []string // empty: the account
 }
@@ -113,3 +113,21 @@ func (q *Resume) validate(v *validation) { q.lift().validate(v) }
 func (*Resume) fingerprint() (kind uint8, about uint64) { return requestResume, 0 }
 
 func (q *Resume) lift() *Suspend { return &Suspend{Credentials: q.Credentials, Lift: true} }
+
+// RemoveFactors removes named factors without their owner's step-up, such as a key fob that was returned. Officers
+// approve it, or the operators if the tenant isn't managed. Unlike Reset, it opens no way in: it creates no invitation,
+// and taking the last factor starts the waiting period of a removal. It needs LevelPermits, and has no encoding.
+type RemoveFactors struct {
+	Credentials []string
+}
+
+func (*RemoveFactors) operationName() string { return new(Remove).operationName() }
+
+func (q *RemoveFactors) validate(v *validation) {
+	v.check(len(q.Credentials) > 0, "credentials", "must name at least one")
+	for _, id := range q.Credentials {
+		v.checkText("credential", id, 1, MaxID)
+	}
+}
+
+func (*RemoveFactors) fingerprint() (kind uint8, about uint64) { return requestRemoveFactors, 0 }

@@ -97,7 +97,7 @@
 //	command_notice.go        Notice and its kinds
 //	command_containment.go   Suspend, ReportDirectory, DismissWarnings
 //	command_account.go       Create, Delete, TurnOff, Classify, SetPerson, LinkPerson
-//	command_managed.go       Manage, Invite, ReturnMail, Reset, IssuePass, InviteToAdd, Resume
+//	command_managed.go       Manage, Invite, ReturnMail, Reset, IssuePass, InviteToAdd, Resume, RemoveFactors
 //	command_protection.go    Protect, Unprotect
 //	command_twostep.go       EnrolTwoStep, EndTwoStep, MakeRecoveryKey, SendTwoStep, VerifyTwoStep
 //	command_password.go      ChangePassword, ResetPassword
@@ -159,7 +159,7 @@
 //	account.go             Create, Delete, Classify; SetPerson and LinkPerson, which link it to a user
 //	account_turnoff.go     TurnOff
 //	account_invitation.go  Invite, ReturnMail, and whether an invitation's token works
-//	account_officers.go    what officers approve: Reset, IssuePass, InviteToAdd, Resume; and Manage
+//	account_officers.go    what officers approve: Reset, IssuePass, InviteToAdd, Resume, RemoveFactors; and Manage
 //	account_protection.go  Protect, Unprotect
 //	account_twostep.go     EnrolTwoStep, EndTwoStep, MakeRecoveryKey
 //	account_password.go    ChangePassword, ResetPassword

@@ -121,6 +121,7 @@ var operations = map[string]Operation{
 	"link-accounts":           {Kind: KindApproval, Words: "Carry out approved links to the directory", SubjectIsTenant: true},
 	"propose-act":             {Kind: KindApproval, Words: "Open a proposal"},
 	"reject-act":              {Kind: KindApproval, Words: "Reject or withdraw a proposal"},
+	"remove-from-accounts":    {Kind: KindApproval, Words: "Carry out approved removals of factors", SubjectIsTenant: true},
 	"reset-accounts":          {Kind: KindApproval, Words: "Carry out approved resets", SubjectIsTenant: true},
 	"resume-accounts":         {Kind: KindApproval, Words: "Carry out approved ends of suspensions", SubjectIsTenant: true},
 	"unlock-accounts":         {Kind: KindApproval, Words: "Carry out approved unlocks", SubjectIsTenant: true},

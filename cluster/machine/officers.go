@@ -87,11 +87,12 @@ func withoutDomain(name string) string {
 	return login
 }
 
-// Deciders returns who votes on an act: the tenant's officers for a ResetAccounts, and for a LinkAccounts if the tenant
-// is managed. Otherwise the operators sign.
+// Deciders returns who votes on an act. A managed tenant's officers decide a ResetAccounts and a LinkAccounts. In other
+// tenants, the operators decide links, resumptions and removals, and nobody decides the other acts about accounts. The
+// operators decide everything else.
 func (s State) Deciders(act *Command) (roster Roster, found bool, err error) {
 	if act.ResetAccounts != nil {
-		return s.Officers(act.ResetAccounts.Tenant)
+		return s.findDecidersOfAccounts(act.ResetAccounts)
 	}
 	if act.LinkAccounts != nil {
 		if roster, found, err = s.Officers(act.LinkAccounts.Tenant); found || err != nil {
@@ -99,6 +100,25 @@ func (s State) Deciders(act *Command) (roster Roster, found bool, err error) {
 		}
 	}
 	return s.Roster()
+}
+
+func (s State) findDecidersOfAccounts(act *ResetAccounts) (roster Roster, found bool, err error) {
+	hasPermits, err := s.AtLeast(account.LevelPermits)
+	if err != nil {
+		return roster, false, err
+	}
+	if act.Remove && !hasPermits {
+		return roster, false, nil
+	}
+
+	roster, found, err = s.Officers(act.Tenant)
+	if err != nil {
+		return roster, false, err
+	}
+	if !found && hasPermits && (act.Resume || act.Remove) {
+		return s.Roster()
+	}
+	return roster, found, nil
 }
 
 const levelFormerOfficersProposalsEnd = 7

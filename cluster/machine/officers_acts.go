@@ -11,7 +11,8 @@ import (
 )
 
 // ResetAccounts is the act with which a managed tenant's officers reset accounts. It changes all listed accounts, or
-// none. If Unlock, Resume, Invite or PassHours is set, it does that instead of a reset.
+// none. If Unlock, Resume, Invite, PassHours or Remove is set, it does that instead of a reset. State.Deciders says
+// which of these the operators approve for other tenants.
 type ResetAccounts struct {
 	Tenant   string         `cbor:"1,keyasint"`
 	Accounts []AccountReset `cbor:"2,keyasint"`
@@ -24,6 +25,8 @@ type ResetAccounts struct {
 	// Explained adds a line about the effect to the signed text of a reset or an unlock. The other variants always have
 	// that line.
 	Explained bool `cbor:"7,keyasint,omitempty"`
+
+	Remove bool `cbor:"8,keyasint,omitempty"` // see account.RemoveFactors; it needs account.LevelPermits
 }
 
 // AccountReset is one account of a ResetAccounts: see account.Reset.
@@ -41,8 +44,8 @@ func (q *ResetAccounts) check(string) error {
 	if strings.Contains(q.Tenant, "\x00") || len(q.Accounts) == 0 || len(q.Accounts) > MaxResets {
 		return fmt.Errorf("a reset must have a tenant, and 1 to %d accounts", MaxResets)
 	}
-	if boolToInt(q.Unlock)+boolToInt(q.Resume)+boolToInt(q.Invite)+boolToInt(q.PassHours != 0) > 1 {
-		return errors.New("a proposal of officers can do only one of these: unlock, resume, invite, " +
+	if boolToInt(q.Unlock)+boolToInt(q.Resume)+boolToInt(q.Invite)+boolToInt(q.PassHours != 0)+boolToInt(q.Remove) > 1 {
+		return errors.New("a proposal of officers can do only one of these: unlock, resume, remove, invite, " +
 			"or issue a temporary pass")
 	}
 	for i, target := range q.Accounts {
@@ -61,6 +64,8 @@ func (q *ResetAccounts) accountCommandFor(target AccountReset, now account.Time)
 	switch {
 	case q.Resume:
 		cmd.Resume = &account.Resume{Credentials: target.Credentials}
+	case q.Remove:
+		cmd.RemoveFactors = &account.RemoveFactors{Credentials: target.Credentials}
 	case q.Invite:
 		cmd.InviteToAdd = &account.InviteToAdd{Invitation: target.Invitation}
 	case q.PassHours != 0:
@@ -79,6 +84,9 @@ func (q *ResetAccounts) describe() (name, effect string) {
 		return "unlock-accounts", "The lock after too many wrong codes ends, so codes are compared again. No credential ends, and none is added."
 	case q.Resume:
 		return "resume-accounts", "What is named above signs in again, for whoever has it now. A suspension by the directory stays."
+	case q.Remove:
+		return "remove-from-accounts", "The factors named above end at once, and their owner is told. No invitation is issued. " +
+			"If no factor is left, the password alone doesn't sign in, and the wait of a removal begins."
 	case q.Invite:
 		return "invite-to-accounts", "After the wait, whoever has the invitation's link can add one credential, for 7 days. " +
 			"No credential ends. An earlier invitation ends."
@@ -115,6 +123,8 @@ func (q *ResetAccounts) Lines() []string {
 			line += ", lifts the suspension of the account"
 		case q.Resume:
 			line += fmt.Sprintf(", lifts the suspension of %+q", target.Credentials)
+		case q.Remove:
+			line += fmt.Sprintf(", ends %+q", target.Credentials)
 		case q.Invite:
 			line += fmt.Sprintf(", ends no credential, invitation SHA-256 %x", target.Invitation)
 		case q.PassHours != 0:
@@ -146,7 +156,7 @@ func (q *ResetAccounts) textLines(state State) ([]string, error) {
 		}
 	}
 
-	if !q.Unlock && !q.Resume {
+	if !q.Unlock && !q.Resume && !q.Remove {
 		lines = append(lines, fmt.Sprintf("wait: %d minutes", policy.ResetWaitMinutes))
 	}
 	thefts, err := q.describeThefts(state)
@@ -154,7 +164,7 @@ func (q *ResetAccounts) textLines(state State) ([]string, error) {
 		return nil, err
 	}
 	lines = append(lines, thefts...)
-	if q.Explained || q.Resume || q.Invite || q.PassHours != 0 {
+	if q.Explained || q.Resume || q.Remove || q.Invite || q.PassHours != 0 {
 		_, effect := q.describe()
 		lines = append(lines, "effect: "+effect)
 	}
@@ -166,7 +176,7 @@ func (q *ResetAccounts) textLines(state State) ([]string, error) {
 // no credentials get no line.
 func (q *ResetAccounts) describeThefts(state State) (lines []string, _ error) {
 	for _, target := range q.Accounts {
-		if q.Resume || len(target.Credentials) == 0 {
+		if q.Resume || q.Remove || len(target.Credentials) == 0 {
 			continue
 		}
 		accountState, err := state.Account(q.Tenant, target.Name)
