@@ -41,6 +41,10 @@ type Webhook struct {
 
 // Policy is the policy of a tenant. An absent field, or 0, has the default.
 type Policy struct {
+	// Whether a user who has never had a second factor is refused (required), or signs in with the password (optional).
+	// Absent: it stays as it is. A new tenant starts as required if it is managed, and otherwise as optional. With
+	// enrol_until, it is required. It needs feature level 10.
+	SecondFactor string `json:"second_factor,omitzero" enum:"required,optional"`
 	// Existing seeds can be imported as otpauth URIs.
 	AllowImport bool `json:"allow_import,omitzero"`
 	// New seeds can be shown once as a QR code.
@@ -117,15 +121,18 @@ type Policy struct {
 	// Names that differ only in case or width, such as Ann and ann, are one account (RFC 8265). It is rejected while
 	// two accounts would become one.
 	FoldNames bool `json:"fold_names,omitzero"`
+	// Names that differ only in case, such as Ann and ann, are different users. Otherwise, a name without an account is
+	// refused if it differs from an account's only in case. It excludes fold_names, and needs feature level 10.
+	CaseSensitiveNames bool `json:"case_sensitive_names,omitzero"`
 	// An employer owns the accounts: officers can reset and unlock them, and the owner can't stop a deletion. An account that
 	// is older than this setting becomes managed after removal_days, and its owner is notified first.
 	Managed bool `json:"managed,omitzero"`
-	// A sign-in is the proof for a change of the account only with the signature of its session's key, as the portal sends it.
-	// So no other client can use a user's sign-in to add a factor.
+	// It decides nothing from feature level 10 on, where no client can use another's sign-in. Below that level, a
+	// sign-in is the proof for a change only with the signature of its session's key. It can't be turned off.
 	SignedStepUps bool `json:"signed_step_ups,omitzero"`
-	// The cluster demands a fresh second factor to remove or resume a factor, to add an app password, and for a
-	// password change with security. It also keeps the last working factor, and applies the rules for temporary passes
-	// and passkey_required. Without it, each front-end has to do that.
+	// It decides nothing from feature level 10 on, where the cluster enforces step-ups for every tenant. Below that
+	// level, it makes the cluster demand a fresh second factor to remove or resume a factor, and to add an app password.
+	// It can't be turned off.
 	EnforceStepUps bool `json:"enforce_step_ups,omitzero"`
 	// Who signs resets and unlocks. Each is a name, a space and an SSH public key. It can also be a name,
 	// account= with their own account, and up to four SSH keys and passkeys. Default: the operators.

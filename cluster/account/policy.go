@@ -86,6 +86,9 @@ func (p Policy) Validate() error {
 	if p.RemovalDays > MaxRecoveryDays {
 		return fmt.Errorf("removal_days: must be at most %d", MaxRecoveryDays)
 	}
+	if p.CaseSensitiveNames && p.FoldNames {
+		return errors.New("case_sensitive_names: can't be combined with fold_names")
+	}
 
 	return errors.Join(p.validateSecondFactor(), p.SignInPolicy.validate(), p.EnrolmentPolicy.validate(),
 		p.Recovery.validate(), p.ManagedPolicy.validate(),
@@ -165,6 +168,9 @@ func (p Policy) validateSecondFactor() error {
 func (p Policy) RequiresSecondFactor() bool {
 	return p.SecondFactor == SecondFactorRequired || p.EnrolUntil != 0
 }
+
+// NeedsLevelPermits reports whether the policy has a setting that nodes below LevelPermits don't know.
+func (p Policy) NeedsLevelPermits() bool { return p.SecondFactor != "" || p.CaseSensitiveNames }
 
 // LogPolicy says what auditors can learn about a tenant's people. Package machine applies it. It needs feature level 6.
 type LogPolicy struct {

@@ -61,11 +61,14 @@ func (p *Proposal) addAuthority(state State, result *decision) error {
 }
 
 // draftChangeEntries returns an entry for each setting that differs from the old policy.
-func (p *SetPolicy) draftChangeEntries(state State) (entries []entryDraft, err error) {
+func (p *SetPolicy) draftChangeEntries(state State, old account.Policy) (entries []entryDraft, err error) {
 	if isOn, err := state.AtLeast(levelAuditDetails); err != nil || !isOn {
 		return nil, err
 	}
-	old, err := state.Policy(p.Tenant)
+	if old.SecondFactor == "" && p.Policy.SecondFactor != "" { // it was optional while the tenant had no policy
+		old.SecondFactor = account.SecondFactorOptional
+	}
+
 	lines := Changes(old, p.Policy)
 	if len(lines) == 0 {
 		lines = []string{"no setting differs"}
@@ -73,7 +76,7 @@ func (p *SetPolicy) draftChangeEntries(state State) (entries []entryDraft, err e
 	for _, line := range lines {
 		entries = append(entries, entryDraft{operation: audit.OpChangePolicy, subject: p.Tenant, detail: line})
 	}
-	return entries, err
+	return entries, nil
 }
 
 // describeCircumstances returns the context that begins the detail of an account's log entry: a sign-in's purpose, the

@@ -68,14 +68,17 @@ func (p *SetPolicy) check(string) error {
 }
 
 func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
-	if account.Time(p.Policy.EnrolUntil) > now+account.MaxWaiver {
-		return decision{entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant}, outcome: account.RefusedByPolicy}, nil
+	isTooEarly, err := p.isTooEarly(State{tx})
+	if err != nil || isTooEarly || account.Time(p.Policy.EnrolUntil) > now+account.MaxWaiver {
+		return decision{entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant}, outcome: account.RefusedByPolicy}, err
 	}
-	changes, err := p.draftChangeEntries(State{tx})
+	old, next, err := p.resolve(State{tx})
 	if err != nil {
 		return decision{}, err
 	}
-	old, err := State{tx}.Policy(p.Tenant)
+
+	resolved := &SetPolicy{Tenant: p.Tenant, Policy: next}
+	changes, err := resolved.draftChangeEntries(State{tx}, old)
 	if err != nil {
 		return decision{}, err
 	}
@@ -83,15 +86,15 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return decision{}, err
 	}
-	writeTightenings, err := p.prepareTightenings(tx, &old)
+	writeTightenings, err := resolved.prepareTightenings(tx, &old)
 	return decision{
-		entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant, detail: jsonString(p.Policy)}, outcome: account.Done,
+		entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant, detail: jsonString(next)}, outcome: account.Done,
 		moreEntries: changes,
 		write: func() {
-			tx.Set([]byte(policyPrefix+p.Tenant), Encode(p.Policy))
+			tx.Set([]byte(policyPrefix+p.Tenant), Encode(next))
 			writeTightenings()
 			endFormerProposals()
-			p.updateSweeps(tx, &old, now)
+			resolved.updateSweeps(tx, &old, now)
 		},
 	}, err
 }
@@ -100,12 +103,12 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 // nobody has to wait during an attack. From feature level 2 on, it is false for an unchanged policy: setting that would
 // do nothing but cancel other operators' open proposals about the policy.
 func (p *SetPolicy) onlyRestricts(state State) (bool, error) {
-	old, err := state.Policy(p.Tenant)
-	if err == nil && bytes.Equal(Encode(old), Encode(p.Policy)) {
+	old, next, err := p.resolve(state)
+	if err == nil && bytes.Equal(Encode(old), Encode(next)) {
 		counts, err := state.AtLeast(levelSamePolicyNeedsQuorum)
 		return !counts, err
 	}
-	return err == nil && OnlyRestrictsPolicy(old, p.Policy), err
+	return err == nil && OnlyRestrictsPolicy(old, next), err
 }
 
 // OnlyRestrictsPolicy reports whether the next policy is the old one, or only turns permissions off.
@@ -132,9 +135,14 @@ func OnlyRestrictsPolicy(old, next account.Policy) bool {
 	return bytes.Equal(Encode(old), Encode(next))
 }
 
+// textLines has a line for second_factor only if the act names it. Otherwise its value follows from the other lines,
+// and release 1.11's command line signs no line that it hasn't asked for.
 func (p *SetPolicy) textLines(state State) ([]string, error) {
-	old, err := state.Policy(p.Tenant)
-	return append([]string{"act: set-policy", "tenant: " + quoteASCII(p.Tenant)}, Changes(old, p.Policy)...), err
+	old, next, err := p.resolve(state)
+	if p.Policy.SecondFactor == "" {
+		next.SecondFactor = old.SecondFactor
+	}
+	return append([]string{"act: set-policy", "tenant: " + quoteASCII(p.Tenant)}, Changes(old, next)...), err
 }
 
 // Certify records that the authority signed a client's certificate.

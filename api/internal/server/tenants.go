@@ -45,7 +45,7 @@ func (a *API) getTenant(ctx context.Context, c *call, _ *none) (*wire.Tenant, er
 		return nil, err
 	}
 
-	policy, err := a.node.Policy(name)
+	policy, err := node.View(a.node, func(s machine.State) (account.Policy, error) { return s.EffectivePolicy(name) })
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +92,14 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 
 	if account.Time(policy.EnrolUntil) > a.node.Time()+account.MaxWaiver {
 		return nil, invalidField("enrol_until", "must be at most 90 days ahead")
+	}
+	if policy.NeedsLevelPermits() {
+		if err := a.node.NeedLevel(ctx, account.LevelPermits); err != nil {
+			return nil, err
+		}
+	}
+	if err := a.keepStepUpsOn(ctx, tenant, policy); err != nil {
+		return nil, err
 	}
 
 	if err := a.checkOfficerEntries(ctx, tenant, policy); err != nil {
@@ -259,6 +267,7 @@ func recoveryHourFields(p *account.Policy) map[string]*uint16 {
 // copyPolicy copies the settings that a policy's API form w and its stored form p share: to w if out is true, and
 // otherwise to p. The schema has checked the numbers.
 func copyPolicy(w *wire.Policy, p *account.Policy, out bool) {
+	copyField(&w.SecondFactor, &p.SecondFactor, out)
 	copyField(&w.AllowImport, &p.AllowImport, out)
 	copyField(&w.AllowReveal, &p.AllowReveal, out)
 	copyField(&w.AllowAppPasswords, &p.AllowAppPasswords, out)
@@ -280,6 +289,7 @@ func copyPolicy(w *wire.Policy, p *account.Policy, out bool) {
 	copyField(&w.EnforceStepUps, &p.EnforceStepUps, out)
 	copyField(&w.OfficerOrigins, &p.OfficerOrigins, out)
 	copyField(&w.FoldNames, &p.FoldNames, out)
+	copyField(&w.CaseSensitiveNames, &p.CaseSensitiveNames, out)
 	copyField(&w.PasskeyRPID, &p.PasskeyRPID, out)
 	copyField(&w.PasskeyOrigins, &p.PasskeyOrigins, out)
 	copyField(&w.PasskeyUserVerification, &p.PasskeyUserVerification, out)
