@@ -72,8 +72,9 @@ func (q *Delete) checkIntent(policy Policy, prev *State, cmd *Command) Outcome {
 	}
 
 	isOwnersDecision := !prev.HadFactor(policy, cmd.Time) || prev.hasDeliberateProof(policy, cmd, q.SignIn)
+	isOpenForImport := policy.OpenEnrolment && !prev.Passkeys.Only
 	switch {
-	case !isOwnersDecision && !q.WithoutOwner && !policy.OpenEnrolment:
+	case !isOwnersDecision && !q.WithoutOwner && !isOpenForImport:
 		return StepUp
 	case prev.Suspended != 0 && prev.Management.Erase == 0 && !q.EvenIfSuspended:
 		return Suspended

@@ -160,7 +160,7 @@ func (s State) Notices(tenant string, from uint64, most int) (list []Numbered, e
 func (s State) setOutboxFlags(cmd *account.Command, policy *account.Policy) error {
 	act := cmd.RecoveryAct
 	tells := cmd.StartRecovery != nil || act != nil && act.Act == account.RecoveryClaim ||
-		cmd.Delete != nil || cmd.Remove != nil || cmd.RemoveFactors != nil // which may begin a wait
+		cmd.Delete != nil || cmd.Remove != nil || cmd.RemoveFactors != nil || cmd.TurnOff != nil // which may begin a wait
 	if cmd.Protecting() != nil { // its notice has the link that turns protection off
 		var err error
 		if tells, err = s.AtLeast(levelLinksAreNeverLost); err != nil {
