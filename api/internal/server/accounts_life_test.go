@@ -64,7 +64,7 @@ func TestRenamedIsInTrustedAndFinishedSignInsAndInGrants(t *testing.T) {
 	}
 }
 
-func TestOneStepUpRemovesAllFactorsAndThenSignsNobodyIn(t *testing.T) {
+func TestOneStepUpRemovesItsOwnFactorAndThenSignsNobodyIn(t *testing.T) {
 	o, ctx := newRig(t).owner(t, wire.Policy{}), t.Context()
 	o.phone(ctx, t, "+41445550167")
 
@@ -72,14 +72,9 @@ func TestOneStepUpRemovesAllFactorsAndThenSignsNobodyIn(t *testing.T) {
 	v := wire.Verification{Code: o.code(0), SignIn: o.begin(t, wire.NewSignIn{Purpose: wire.PurposeChange})}
 	expect(t, wire.Accepted)(o.Verify(once, o.name, v))
 	proved := client.WithStepUp(ctx, v.SignIn)
-	expect(t, wire.Done)(o.AddCredential(proved, o.name, wire.NewCredential{BackupCodes: true}))
 
-	for _, k := range o.account(t).Credentials {
-		expect(t, wire.Done)(o.RemoveCredential(proved, o.name, k.ID, wire.Removal{}))
-	}
-	if a := o.account(t); a.HadFactor || len(a.Credentials) > 0 {
-		t.Errorf("the account is %+v", a)
-	}
+	expect(t, wire.Done)(o.RemoveCredential(proved, o.name, o.device, wire.Removal{}))
+	expect(t, wire.Done)(o.AddCredential(proved, o.name, wire.NewCredential{BackupCodes: true}))
 	expect(t, wire.Ended)(o.Verify(once, o.name, v))
 }
 

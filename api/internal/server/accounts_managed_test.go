@@ -268,19 +268,19 @@ func TestALeaverIsShutOutAtOnceAndErasedLater(t *testing.T) {
 	r, wait := newPatientRig(t)
 	f := r.firm(t, wire.Policy{})
 	p, _ := f.propose(t)
-	expect(t, wire.TooSoon)(f.DeleteAccount(t.Context(), f.name))
+	expect(t, wire.TooSoon)(f.DeleteAccount(client.WithoutOwner(t.Context()), f.name))
 	expect(t, wire.Done)(f.PutSuspension(t.Context(), f.name, wire.AccountSuspension{})) // a mistake
 	expect(t, wire.Accepted)(f.Verify(t.Context(), f.name, wire.Verification{Code: f.code(0)}))
 	wait(8 * 24 * time.Hour)
 
-	erased := expect(t, wire.TooSoon)(f.DeleteAccount(t.Context(), f.name)).RetryAt
+	erased := expect(t, wire.TooSoon)(f.DeleteAccount(client.WithoutOwner(t.Context()), f.name)).RetryAt
 	expect(t, wire.Wrong)(f.Verify(t.Context(), f.name, wire.Verification{Code: f.code(0)}))
 	if a := f.account(t); !a.ErasedAt.Equal(erased) || erased.Sub(r.Now()).Round(time.Hour) != 7*24*time.Hour {
 		t.Errorf("it is erased at %v, and the answer said %v", a.ErasedAt, erased)
 	}
 	wait(7 * 24 * time.Hour)
 	until(t, "the account is erased", func() bool { return errorOf(f.GetAccount(t.Context(), f.name)) != nil })
-	problem(t, errorOf(f.GetAccount(t.Context(), f.name)), "not-found")
+	problem(t, errorOf(f.GetAccount(t.Context(), f.name)), "enrolment-needed")
 	problem(t, errorOf(f.officers[0].GetProposal(t.Context(), p.ID)), "not-found")
 }
 
@@ -347,7 +347,7 @@ func TestTheListHasPagesAndFilters(t *testing.T) {
 
 func TestFoldedNamesAreOneAccount(t *testing.T) {
 	r := newRig(t)
-	o := r.owner(t, wire.Policy{})
+	o := r.owner(t, wire.Policy{CaseSensitiveNames: true})
 	create := func(name string) string {
 		a, err := o.PutAccount(t.Context(), name, wire.NewAccount{})
 		if err != nil {

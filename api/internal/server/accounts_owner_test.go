@@ -93,6 +93,7 @@ func (o *owner) sent(t testing.TB, signIn, phone string) wire.Secret {
 	if err != nil {
 		t.Fatal(err)
 	}
+	signIn = bareID(signIn)
 	var n uint32
 	if x := state.SignIn(signIn); x != nil {
 		n = x.Code(account.PhoneChannel(phone))

@@ -109,7 +109,7 @@ func TestAPasswordChangeEndsWhatStoodForTheOldOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, security := range []bool{false, true} {
-		_, err := o.ChangePassword(t.Context(), o.name, wire.PasswordChange{Security: security, Device: o.device})
+		_, err := o.ChangePassword(o.proved(t.Context(), t), o.name, wire.PasswordChange{Security: security, Device: o.device})
 		if err != nil || o.credential(t, o.device) == nil || (o.credential(t, other.Issued.Credential) == nil) != security {
 			t.Errorf("security %v: %v, and the account has %+v", security, err, o.account(t).Credentials)
 		}

@@ -107,7 +107,7 @@ func (o *owner) keepsSettings(t testing.TB) (kept bool) {
 func TestAPhonesCodeTurnsProtectionOn(t *testing.T) {
 	r := newRig(t)
 	o := r.owner(t, wire.Policy{})
-	expect(t, wire.Done)(o.RemoveCredential(o.proved(t.Context(), t), o.name, o.device, wire.Removal{}))
+	expect(t, wire.Done)(o.TurnOffTwoFactor(o.proved(t.Context(), t), o.name))
 	phone := expect(t, wire.Sent)(o.AddCredential(t.Context(), o.name, newTextPhone("+14155550101"))).Issued.Credential
 	key, device := newDevice(t)
 	confirm := func(phone string, code wire.Secret) (*wire.Answer, error) {

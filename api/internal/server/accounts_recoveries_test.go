@@ -37,7 +37,7 @@ func TestARecoveryWaitsAndLeavesOnlyTheNewDeviceAndThePhones(t *testing.T) {
 		RecoveryHours: map[string]int{"phone_code": 5 * 24, "email": 8 * 24},
 	})
 	phone := o.phone(t.Context(), t, "+14155550101")
-	mail, err := o.AddCredential(t.Context(), o.name, wire.NewCredential{AppPassword: &wire.AppPassword{}})
+	mail, err := o.AddCredential(o.proved(t.Context(), t), o.name, wire.NewCredential{AppPassword: &wire.AppPassword{}})
 	if err != nil {
 		t.Fatal(err)
 	}

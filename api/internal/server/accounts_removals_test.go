@@ -19,7 +19,10 @@ func TestAFrontEndTakesOverNoAccount(t *testing.T) {
 	child := "child"
 	for way, try := range map[string]func(context.Context, *owner) (*wire.Answer, error){
 		"deletes the account": func(ctx context.Context, o *owner) (*wire.Answer, error) {
-			return o.DeleteAccount(ctx, o.name)
+			return o.DeleteAccount(client.WithoutOwner(ctx), o.name)
+		},
+		"turns two-factor off": func(ctx context.Context, o *owner) (*wire.Answer, error) {
+			return o.TurnOffTwoFactor(client.WithoutOwner(ctx), o.name)
 		},
 		"removes the device": func(ctx context.Context, o *owner) (*wire.Answer, error) {
 			return o.RemoveCredential(ctx, o.name, o.device, wire.Removal{})
@@ -46,7 +49,7 @@ func TestAFrontEndTakesOverNoAccount(t *testing.T) {
 	} {
 		t.Run(way, func(t *testing.T) {
 			o := r.owner(t, wire.Policy{ExcludedClasses: []string{child}})
-			if _, err := try(t.Context(), o); err != nil {
+			if _, err := try(t.Context(), o); err != nil && wire.ProblemName(err) != "step-up" {
 				t.Fatal(err)
 			}
 			if _, err := o.PutAccount(t.Context(), o.name, wire.NewAccount{}); err != nil {
@@ -66,7 +69,7 @@ func TestAnAccountIsDeletedByItsOwnerOrAfterAWait(t *testing.T) {
 	o := r.owner(t, wire.Policy{RemovalDays: 3})
 	remove := func(want string) *wire.Answer {
 		t.Helper()
-		return expect(t, want)(o.DeleteAccount(t.Context(), o.name))
+		return expect(t, want)(o.DeleteAccount(client.WithoutOwner(t.Context()), o.name))
 	}
 	first := remove(wire.TooSoon)
 	if days := first.RetryAt.Sub(r.Now()).Round(time.Minute); days != 3*24*time.Hour {
@@ -75,7 +78,7 @@ func TestAnAccountIsDeletedByItsOwnerOrAfterAWait(t *testing.T) {
 	if at := o.account(t).RemovableAt; !at.Equal(first.RetryAt) {
 		t.Errorf("the account can be removed at %s, and the answer says %s", at, first.RetryAt)
 	}
-	once := client.WithIdempotencyKey(t.Context(), "once")
+	once := client.WithIdempotencyKey(client.WithoutOwner(t.Context()), "once")
 	for range 2 {
 		again := expect(t, wire.TooSoon)(o.DeleteAccount(once, o.name))
 		if !again.RetryAt.Equal(first.RetryAt) {
@@ -128,7 +131,7 @@ func TestTheOwnerStopsARemovalWithTheLink(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expect(t, wire.TooSoon)(o.DeleteAccount(t.Context(), o.name))
+	expect(t, wire.TooSoon)(o.DeleteAccount(client.WithoutOwner(t.Context()), o.name))
 	link := <-links
 	if other := <-links; link.IsZero() || link.Reveal() != other.Reveal() {
 		t.Fatalf("the links are %q and %q", link.Reveal(), other.Reveal())

@@ -57,7 +57,8 @@ func (p *person) types(t testing.TB, code wire.Secret, want string) *wire.Answer
 // mail makes an app password.
 func (p *person) mail(t testing.TB) wire.Verification {
 	t.Helper()
-	made := expect(t, wire.Done)(p.AddCredential(t.Context(), p.name, wire.NewCredential{AppPassword: &wire.AppPassword{}}))
+	proved := client.WithStepUp(t.Context(), p.finish(t, wire.PurposeChange, p.shows(1)))
+	made := expect(t, wire.Done)(p.AddCredential(proved, p.name, wire.NewCredential{AppPassword: &wire.AppPassword{}}))
 	return wire.Verification{AppPassword: made.Issued.Password}
 }
 
@@ -75,7 +76,7 @@ func TestAStolenPhoneIsShutOutAndStopsNoRemoval(t *testing.T) {
 	}
 	another := wire.NewCredential{Authenticator: &wire.Authenticator{}}
 	problem(t, errorOf(xia.AddCredential(client.WithStepUp(t.Context(), proof), xia.name, another)), "step-up")
-	expect(t, wire.TooSoon)(xia.RemoveCredential(t.Context(), xia.name, xia.app, wire.Removal{}))
+	expect(t, wire.TooSoon)(xia.TurnOffTwoFactor(client.WithoutOwner(t.Context()), xia.name))
 
 	wait(time.Minute)
 	entry, err := r.LogEntries(t.Context(), xia.types(t, xia.shows(0), wire.Wrong).Entry, 1)
@@ -88,9 +89,7 @@ func TestAStolenPhoneIsShutOutAndStopsNoRemoval(t *testing.T) {
 
 	found := wire.AccountSuspension{Credential: xia.app}
 	problem(t, errorOf(desk.PutSuspension(t.Context(), xia.name, found)), "forbidden")
-	expect(t, wire.Done)(xia.PutSuspension(t.Context(), xia.name, found))
-	wait(time.Minute)
-	xia.types(t, xia.shows(0), wire.Accepted)
+	problem(t, errorOf(xia.PutSuspension(client.WithStepUp(t.Context(), proof), xia.name, found)), "step-up")
 }
 
 func TestASuspendedAccountAcceptsNoProof(t *testing.T) {
@@ -107,7 +106,7 @@ func TestASuspendedAccountAcceptsNoProof(t *testing.T) {
 	mail := xia.mail(t)
 	all := func(want string) {
 		t.Helper()
-		wait(time.Minute)
+		wait(2 * time.Minute)
 		for _, proof := range []wire.Verification{
 			mail, {Code: xia.shows(0)}, {Browser: cookie, BrowserToken: trusted.Issued.BrowserToken},
 		} {
@@ -121,6 +120,5 @@ func TestASuspendedAccountAcceptsNoProof(t *testing.T) {
 	expect(t, wire.Done)(xia.PutSuspension(t.Context(), xia.name, wire.AccountSuspension{}))
 	all(wire.Accepted)
 
-	problem(t, errorOf(xia.PutSuspension(t.Context(), "nobody", wire.AccountSuspension{Suspended: true})), "not-found")
 	problem(t, errorOf(xia.PutSuspension(t.Context(), xia.name, wire.AccountSuspension{Suspended: true, Credential: "none"})), "not-found")
 }

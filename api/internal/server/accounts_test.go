@@ -48,7 +48,7 @@ func TestAnAccountListsItsOpenSignIns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if list := o.account(t).SignIns; len(list) != 1 || list[0].ID != x.ID || list[0].State != wire.SignInOpen {
+	if list := o.account(t).SignIns; len(list) != 1 || list[0].ID != bareID(x.ID) || list[0].State != wire.SignInOpen {
 		t.Errorf("while it is open: %+v", list)
 	}
 	if err := o.CancelSignIn(t.Context(), o.name, x.ID); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"strongroom.internal/cluster/clustertest/passkeytest"
 )
 
-// household is a managed account with a credential of each kind, whose tenant has enforce_step_ups.
+// household is a managed account with a credential of each kind.
 type household struct {
 	*deskFirm
 	wait                                         func(time.Duration)
@@ -24,7 +25,7 @@ type household struct {
 func newHousehold(t *testing.T) *household {
 	t.Helper()
 	r, wait := newPatientRig(t)
-	policy := wire.Policy{EnforceStepUps: true, AllowAppPasswords: true, AllowImport: true, ResetByCode: true}
+	policy := wire.Policy{AllowAppPasswords: true, AllowImport: true, ResetByCode: true}
 	h := &household{deskFirm: r.deskFirm(t, withPasskeys(policy)), wait: wait}
 
 	proved := h.proved(t.Context(), t)
@@ -76,7 +77,7 @@ func (h *household) signInWithPass(t *testing.T) context.Context {
 
 type householdAct func(context.Context, *household) (*wire.Answer, error)
 
-// guardedChanges need a step-up with enforce_step_ups.
+// guardedChanges need a step-up.
 var guardedChanges = map[string]householdAct{
 	"remove an app": func(ctx context.Context, h *household) (*wire.Answer, error) {
 		return h.remove(ctx, h.app)
@@ -116,6 +117,9 @@ func TestEnforcedChangeNeedsTheOwnersFreshStepUp(t *testing.T) {
 			h := newHousehold(t)
 			old := h.proved(t.Context(), t)
 			h.wait(11 * time.Minute)
+			finished := h.allowSignIn(t, wire.PurposeChange)
+			expect(t, wire.Accepted)(h.Verify(t.Context(), h.name, finished))
+			listedID := bareID(finished.SignIn)
 
 			for kind, ctx := range map[string]context.Context{
 				"no":             t.Context(),
@@ -123,6 +127,8 @@ func TestEnforcedChangeNeedsTheOwnersFreshStepUp(t *testing.T) {
 				"a made-up":      client.WithStepUp(t.Context(), "mfzgk5dfon2gs3th"),
 				"an unfinished":  client.WithStepUp(t.Context(), h.allowSignIn(t, wire.PurposeChange).SignIn),
 				"another user's": h.addNeighbour(t).proved(t.Context(), t),
+				"a listed":       client.WithStepUp(t.Context(), listedID),
+				"a guessed":      client.WithStepUp(t.Context(), listedID+"."+strings.Repeat("0", 32)),
 				"a pass's":       h.signInWithPass(t),
 			} {
 				_, err := change(ctx, h)
@@ -145,20 +151,6 @@ func (h *household) addNeighbour(t *testing.T) *owner {
 	issued := expect(t, wire.Done)(bob.AddCredential(t.Context(), bob.name, wire.NewCredential{Device: &device})).Issued
 	bob.key, bob.device = key, issued.Credential
 	return bob
-}
-
-func TestChangeNeedsNoStepUpUnlessThePolicyEnforcesIt(t *testing.T) {
-	for name, change := range guardedChanges {
-		if name == "remove a number" { // which needs one under every policy
-			continue
-		}
-		t.Run(name, func(t *testing.T) {
-			h := newHousehold(t)
-			h.policyNow.EnforceStepUps = false
-			h.policy(t, h.policyNow)
-			expect(t, wire.Done)(change(t.Context(), h))
-		})
-	}
 }
 
 func TestShuttingAnIntruderOutNeedsNoStepUp(t *testing.T) {
@@ -231,7 +223,7 @@ func TestOfficersNeedNoStepUp(t *testing.T) {
 }
 
 func TestDirectorySuspensionIsLiftedWithoutAStepUp(t *testing.T) {
-	f := newRig(t).firm(t, wire.Policy{EnforceStepUps: true})
+	f := newRig(t).firm(t, wire.Policy{})
 	f.name = "ben"
 	f.mustPut(t, f.name, wire.NewAccount{Person: &wire.Person{ID: "id-1"}})
 	_, device := newDevice(t)
@@ -266,7 +258,7 @@ func TestAccountWithoutAFactorNeedsNoStepUp(t *testing.T) {
 }
 
 func TestLastWorkingFactorStays(t *testing.T) {
-	o := newRig(t).owner(t, wire.Policy{EnforceStepUps: true, AllowReveal: true, AllowImport: true})
+	o := newRig(t).owner(t, wire.Policy{AllowReveal: true, AllowImport: true})
 	proved := o.proved(t.Context(), t)
 	add := func(credential wire.NewCredential) string {
 		return expect(t, wire.Done)(o.AddCredential(proved, o.name, credential)).Issued.Credential
@@ -282,8 +274,8 @@ func TestLastWorkingFactorStays(t *testing.T) {
 }
 
 func TestOwnerCanStillDeleteTheAccount(t *testing.T) {
-	o := newRig(t).owner(t, wire.Policy{EnforceStepUps: true})
-	expect(t, wire.TooSoon)(o.DeleteAccount(t.Context(), o.name))
+	o := newRig(t).owner(t, wire.Policy{})
+	expect(t, wire.TooSoon)(o.DeleteAccount(client.WithoutOwner(t.Context()), o.name))
 	expect(t, wire.Done)(o.DeleteAccount(o.proved(t.Context(), t), o.name))
 }
 
@@ -356,7 +348,7 @@ func TestCodeRegistersNoDeviceBesideARequiredPasskey(t *testing.T) {
 }
 
 func TestCodeAddsOnlyTheFirstRequiredPasskey(t *testing.T) {
-	o := newRig(t).owner(t, withPasskeys(wire.Policy{EnforceStepUps: true, PasskeyRequired: true}))
+	o := newRig(t).owner(t, withPasskeys(wire.Policy{PasskeyRequired: true}))
 	byCode := o.proved(t.Context(), t)
 	expect(t, wire.Done)(o.AddCredential(byCode, o.name, o.created(t, newPasskey(passkeytest.Ed25519))))
 	problem(t, errorOf(o.AddCredential(byCode, o.name, o.created(t, newPasskey(passkeytest.Ed25519)))), "step-up")
@@ -378,7 +370,7 @@ func TestEnforcingStepUpsEndsNoSession(t *testing.T) {
 	proved := o.proved(t.Context(), t)
 	before := o.credential(t, o.device).Generation
 
-	o.policy(t, wire.Policy{EnforceStepUps: true})
+	o.policy(t, wire.Policy{})
 	if after := o.credential(t, o.device).Generation; after != before {
 		t.Errorf("the generation changed from %s to %s", before, after)
 	}

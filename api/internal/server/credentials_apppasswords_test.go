@@ -18,7 +18,8 @@ func TestAnAppPasswordOpensItsServiceOnly(t *testing.T) {
 	_, err := o.AddCredential(t.Context(), o.name, mail)
 	problem(t, err, "policy")
 	o.policy(t, wire.Policy{AllowAppPasswords: true, TellSpent: true})
-	once := client.WithIdempotencyKey(t.Context(), "once")
+	proved := o.proved(t.Context(), t)
+	once := client.WithIdempotencyKey(proved, "once")
 	made, err := o.AddCredential(once, o.name, mail)
 	if err != nil || len(made.Issued.Password.Reveal()) != 19 {
 		t.Fatalf("%+v, %v", made, err)
@@ -70,7 +71,7 @@ func TestAnAppPasswordOpensItsServiceOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	try(o.name, "imap", "192.0.2.7", wire.Wrong)
-	if made, err = o.AddCredential(t.Context(), o.name, mail); err != nil {
+	if made, err = o.AddCredential(proved, o.name, mail); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, wire.Done)(o.RemoveCredential(t.Context(), o.name, made.Issued.Credential, wire.Removal{}))
@@ -82,7 +83,8 @@ func TestAnAppPasswordOpensItsServiceOnly(t *testing.T) {
 func TestAReceiptTellsNoMoreThanTheAnswer(t *testing.T) {
 	for _, tells := range []bool{false, true} {
 		o := newRig(t).owner(t, wire.Policy{AllowAppPasswords: true, TellSpent: tells})
-		mail, err := o.AddCredential(t.Context(), o.name, wire.NewCredential{AppPassword: &wire.AppPassword{Service: "imap"}})
+		proved := o.proved(t.Context(), t)
+		mail, err := o.AddCredential(proved, o.name, wire.NewCredential{AppPassword: &wire.AppPassword{Service: "imap"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -125,7 +125,7 @@ func TestPasskeyIsAllThatAPersonNeeds(t *testing.T) {
 			t.Errorf("the answer is %+v", a)
 		}
 		problem(t, errorOf(o.AddCredential(t.Context(), o.name, o.created(t, newPasskey(passkeytest.ES256)))), "step-up")
-		expect(t, wire.TooSoon)(o.RemoveCredential(t.Context(), o.name, k.id, wire.Removal{}))
+		expect(t, wire.TooSoon)(o.TurnOffTwoFactor(client.WithoutOwner(t.Context()), o.name))
 		ctx := o.signedFor(t, k, nil)
 		if id := expect(t, wire.Done)(o.AddCredential(ctx, o.name, o.created(t, k))).Issued.Credential; id != k.id {
 			t.Errorf("a key that is registered twice is %s and %s", k.id, id)
@@ -251,7 +251,7 @@ func TestSuspendedPasskeySignsNobodyIn(t *testing.T) {
 	k := o.withPasskey(t, newPasskey(passkeytest.ES256))
 	expect(t, wire.Done)(o.PutSuspension(t.Context(), o.name, wire.AccountSuspension{Suspended: true, Credential: k.id}))
 	expect(t, wire.Wrong)(o.tap(t, k))
-	expect(t, wire.Done)(o.PutSuspension(t.Context(), o.name, wire.AccountSuspension{Credential: k.id}))
+	expect(t, wire.Done)(o.PutSuspension(o.proved(t.Context(), t), o.name, wire.AccountSuspension{Credential: k.id}))
 	expect(t, wire.Accepted)(o.tap(t, k))
 }
 
@@ -343,8 +343,9 @@ func TestKeysOnlyTakesNothingButSignatures(t *testing.T) {
 	problem(t, errorOf(o.AddCredential(unspecific, o.name, o.created(t, newPasskey(passkeytest.ES256)))), "step-up")
 	problem(t, errorOf(o.RemoveCredential(unspecific, o.name, red.id, wire.Removal{})), "step-up")
 	problem(t, errorOf(turn(unspecific, false)), "step-up")
-	expect(t, wire.TooSoon)(o.DeleteAccount(unspecific, o.name))
-	expect(t, wire.Done)(o.ChangePassword(t.Context(), o.name, wire.PasswordChange{Security: true, Device: o.device}))
+	problem(t, errorOf(o.DeleteAccount(unspecific, o.name)), "step-up")
+	expect(t, wire.TooSoon)(o.DeleteAccount(client.WithoutOwner(unspecific), o.name))
+	expect(t, wire.Done)(o.ChangePassword(unspecific, o.name, wire.PasswordChange{Security: true, Device: o.device}))
 
 	// She loses the red key.
 	expect(t, wire.Done)(o.PutSuspension(t.Context(), o.name, wire.AccountSuspension{Suspended: true, Credential: red.id}))
@@ -357,7 +358,7 @@ func TestKeysOnlyTakesNothingButSignatures(t *testing.T) {
 	ctx = o.signedFor(t, blue, change(wire.ActionRemoveCredential, red.id))
 	expect(t, wire.Done)(o.ChangeCredential(ctx, o.name, red.id, wire.CredentialChange{State: wire.StateLost}))
 	ctx = o.signedFor(t, blue, change(wire.ActionRemoveCredential, blue.id))
-	problem(t, errorOf(o.RemoveCredential(ctx, o.name, blue.id, wire.Removal{})), "passkeys-needed")
+	problem(t, errorOf(o.RemoveCredential(ctx, o.name, blue.id, wire.Removal{})), "last-factor")
 	green := o.addPasskey(t, newPasskey(passkeytest.ES256), blue)
 
 	off := o.signedFor(t, green, change(wire.ActionKeysOnlyOff))

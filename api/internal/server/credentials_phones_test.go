@@ -87,7 +87,7 @@ func TestPhonesKeepTheirOrderAndTheLastFactorStays(t *testing.T) {
 	ctx := o.proved(t.Context(), t)
 	expect(t, wire.Done)(o.RemoveCredential(ctx, o.name, first, wire.Removal{}))
 	expect(t, wire.Done)(o.RemoveCredential(ctx, o.name, o.device, wire.Removal{}))
-	problem(t, errorOf(o.RemoveCredential(ctx, o.name, second, wire.Removal{})), "last-phone")
+	problem(t, errorOf(o.RemoveCredential(ctx, o.name, second, wire.Removal{})), "last-factor")
 	problem(t, errorOf(o.RemoveCredential(t.Context(), o.name, second, wire.Removal{Reason: "signed_out"})), "invalid")
 }
 

@@ -272,7 +272,7 @@ func TestNoSeedIsMadeForADeviceThatIsRefused(t *testing.T) {
 	add := func(ctx context.Context, name string) error {
 		return errorOf(o.AddCredential(ctx, name, wire.NewCredential{Device: &another}))
 	}
-	problem(t, add(t.Context(), "nobody"), "not-found")
+	problem(t, add(t.Context(), "ALICE"), "name-differs-by-case")
 	problem(t, add(t.Context(), o.name), "step-up")
 	if n := m.made.Load(); n != 1 {
 		t.Errorf("%d seeds were made for one device", n)

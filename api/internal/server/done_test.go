@@ -41,7 +41,6 @@ func TestNothingWasDoneIsOnlySaidIfItIsTrue(t *testing.T) {
 		return x.ID
 	}
 	for i, request := range []wire.Verification{
-		{Code: o.code(-1), SignIn: begin(wire.PurposeBrowser), Trust: &wire.NewCredential{Browser: wire.NewSecret("a browser's own id")}},
 		{Code: o.code(0), SignIn: begin(wire.PurposePasswordReset)},
 	} {
 		body, err := wire.Marshal(request)
@@ -63,5 +62,20 @@ func TestNothingWasDoneIsOnlySaidIfItIsTrue(t *testing.T) {
 				t.Errorf("%d: after %d commands: %d %s", i, want.after, got.status, got.body)
 			}
 		}
+	}
+}
+
+func TestAcceptedCodeCountsIfItsBrowserCannotBeTrusted(t *testing.T) {
+	failingEngine := &failing{}
+	r := newRigWith(t, func(c *node.Config) { failingEngine.Engine, c.Engine = c.Engine, failingEngine })
+	o := r.owner(t, wire.Policy{})
+	signIn := o.begin(t, wire.NewSignIn{Purpose: wire.PurposeBrowser})
+
+	failingEngine.after.Store(2)
+	answer := expect(t, wire.Accepted)(o.Verify(t.Context(), o.name, wire.Verification{
+		Code: o.code(0), SignIn: signIn, Remember: true,
+	}))
+	if answer.Permit.IsZero() || !answer.Remembered.IsZero() {
+		t.Errorf("the answer is %+v, want a permit and no remembered", answer)
 	}
 }

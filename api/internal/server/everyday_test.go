@@ -23,7 +23,7 @@ func TestAQRCodeThatNobodyScannedKeepsNobodyOut(t *testing.T) {
 	dora.scan(t, "")
 	dora.types(t, dora.shows(0), wire.Accepted)
 	problem(t, errorOf(dora.AddCredential(t.Context(), dora.name, wire.NewCredential{Authenticator: &wire.Authenticator{}})), "step-up")
-	expect(t, wire.TooSoon)(dora.DeleteAccount(t.Context(), dora.name))
+	expect(t, wire.TooSoon)(dora.DeleteAccount(client.WithoutOwner(t.Context()), dora.name))
 }
 
 func TestAnUnusedSeedEndsWithTheFirstFactor(t *testing.T) {
@@ -71,8 +71,8 @@ func TestALostPhoneIsReplacedWithABackupCode(t *testing.T) {
 	expect(t, wire.Accepted)(xia.Verify(t.Context(), xia.name, wire.Verification{BackupCode: codes[3], SignIn: x.ID}))
 	expect(t, wire.Wrong)(xia.Verify(t.Context(), xia.name, wire.Verification{BackupCode: codes[3]}))
 	xia.scan(t, x.ID)
-	expect(t, wire.Done)(xia.RemoveCredential(t.Context(), xia.name, lost, wire.Removal{}))
 	xia.types(t, xia.shows(0), wire.Accepted)
+	expect(t, wire.Done)(xia.RemoveCredential(client.WithStepUp(t.Context(), x.ID), xia.name, lost, wire.Removal{}))
 	if k := xia.credential(t, "backup-codes"); *k.CodesLeft != 9 {
 		t.Errorf("%d codes are left", *k.CodesLeft)
 	}

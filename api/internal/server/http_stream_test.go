@@ -122,7 +122,7 @@ func TestNoticesComeOnceAndInOrder(t *testing.T) {
 	for i, kind := range want { // each in a stream of its own, which continues after the last
 		err := c.Notices(t.Context(), after, func(e client.NoticeEvent) error {
 			n := e.Notice
-			if e.Missed || n.Type != kind || n.Data.Account != "alice" || (n.Data.SignIn == first) != (i < 2) ||
+			if e.Missed || n.Type != kind || n.Data.Account != "alice" || (n.Data.SignIn == bareID(first)) != (i < 2) ||
 				n.Data.Device == nil || n.Data.Device.Kind != "computer" || n.Data.Purpose != wire.PurposeDevice ||
 				len(n.Data.Nonce) == 0 {
 				t.Errorf("notice %d is %+v, want %s", i, e, kind)

@@ -29,8 +29,12 @@ func TestProofCountsWhileItsCredentialHasItsGeneration(t *testing.T) {
 	if proof.Purpose != wire.PurposeChange || proof.Generation == "" || !counts() {
 		t.Fatalf("the proof is %+v", proof)
 	}
+
+	made := expect(t, wire.Done)(o.AddCredential(o.proved(t.Context(), t), o.name, wire.NewCredential{BackupCodes: true}))
+	backupCode, _, _ := strings.Cut(made.Issued.BackupCodes.Reveal(), "\n")
+	byBackupCode := client.WithStepUp(t.Context(), o.finish(t, wire.PurposeChange, wire.NewSecret(backupCode)))
 	for _, suspended := range []bool{true, false} {
-		expect(t, wire.Done)(o.PutSuspension(t.Context(), o.name, wire.AccountSuspension{Suspended: suspended, Credential: proof.Credential}))
+		expect(t, wire.Done)(o.PutSuspension(byBackupCode, o.name, wire.AccountSuspension{Suspended: suspended, Credential: proof.Credential}))
 		if counts() {
 			t.Errorf("the proof counts, with suspended %v", suspended)
 		}

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/internal/permit"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
@@ -305,4 +306,10 @@ var specifications = Specifications{
 func readSpecification(name string) []byte {
 	text, _ := os.ReadFile("../../" + name) // TestGenerated reports a missing file, or writes it
 	return text
+}
+
+// bareID returns a sign-in's id as lists and notices show it.
+func bareID(id string) string {
+	bare, _ := permit.SplitSignInID(id)
+	return bare
 }

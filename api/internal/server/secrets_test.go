@@ -104,7 +104,7 @@ func TestCodesTokensAndNumbersAreNotStored(t *testing.T) {
 	}))
 	secrets["the grant for a password"] = answer.Issued.Grant.Reveal()
 
-	answer, err = o.AddCredential(t.Context(), o.name, wire.NewCredential{AppPassword: &wire.AppPassword{}})
+	answer, err = o.AddCredential(o.proved(t.Context(), t), o.name, wire.NewCredential{AppPassword: &wire.AppPassword{}})
 	if err != nil {
 		t.Fatal(err)
 	}

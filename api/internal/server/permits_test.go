@@ -1,0 +1,466 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/clustertest/passkeytest"
+)
+
+func TestPasswordOnlySignInNeedsNoAccount(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	if !u.openWithPassword().isSignedIn() {
+		t.Error("the permit doesn't count")
+	}
+	problem(t, errorOf(u.GetAccount(t.Context(), u.name)), "not-found")
+}
+
+func TestPermitEndsForGood(t *testing.T) {
+	events := map[string]func(*siteUser){
+		"a suspension that is lifted": func(u *siteUser) {
+			u.setSuspended(true)
+			u.setSuspended(false)
+		},
+		"a password that is reset": func(u *siteUser) { (&siteSession{siteUser: u}).changePassword() },
+		"the end of all sessions": func(u *siteUser) {
+			expect(u.t, wire.Done)(u.EndSession(u.t.Context(), u.name, wire.AllSessions))
+		},
+		"the end of two-factor": func(u *siteUser) {
+			s := u.openAsOwner()
+			expect(u.t, wire.Done)(s.turnOff())
+		},
+		"a deletion": func(u *siteUser) {
+			s := u.openAsOwner()
+			expect(u.t, wire.Done)(u.DeleteAccount(s.context(), u.name))
+		},
+	}
+	kinds := map[string]func(*siteUser) *siteSession{
+		"the password": (*siteUser).openWithPassword,
+		"a code":       (*siteUser).enrol,
+		"a remembered browser": func(u *siteUser) *siteSession {
+			u.enrol()
+			s := u.openWithCode()
+			if err := s.sendPassword(); err != nil {
+				u.t.Fatal(err)
+			}
+			return s
+		},
+	}
+
+	for event, happen := range events {
+		for kind, open := range kinds {
+			t.Run(kind+", then "+event, func(t *testing.T) {
+				u := newSiteUser(t, wire.Policy{})
+				s := open(u)
+				if !s.isSignedIn() {
+					t.Fatal("the permit doesn't count before")
+				}
+
+				happen(u)
+				if s.isSignedIn() {
+					t.Error("the permit still counts")
+				}
+			})
+		}
+	}
+}
+
+// openAsOwner returns a session with a fresh step-up. It enrols the user first, if they have no app.
+func (u *siteUser) openAsOwner() *siteSession {
+	if u.app.Params.Digits == 0 {
+		return u.enrol()
+	}
+
+	s := u.openWithCode()
+	s.stepUp()
+	return s
+}
+
+func TestFirstFactorEndsOtherPasswordOnlySessions(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	thief := u.openWithPassword()
+	u.wait(time.Second)
+
+	if owner := u.enrol(); thief.isSignedIn() || !owner.isSignedIn() {
+		t.Errorf("the thief is signed in: %v; the owner: %v", thief.isSignedIn(), owner.isSignedIn())
+	}
+	problem(t, errorOf(u.AddCredential(thief.context(), u.name, newApp)), "step-up")
+}
+
+func TestPasswordOnlyPermitAddsAFirstFactorForTenMinutes(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	s := u.openWithPassword()
+	u.wait(11 * time.Minute)
+
+	s.changePassword() // that makes the permit no younger
+	problem(t, errorOf(u.AddCredential(s.context(), u.name, newApp)), "step-up")
+	if !s.isSignedIn() {
+		t.Error("the session has ended")
+	}
+	u.enrol()
+}
+
+func TestOwnPasswordChangeKeepsOnlyThatSession(t *testing.T) {
+	for kind, open := range map[string]func(*siteUser) (own, other *siteSession){
+		"the password": func(u *siteUser) (_, _ *siteSession) { return u.openWithPassword(), u.openWithPassword() },
+		"a code":       func(u *siteUser) (_, _ *siteSession) { return u.enrol(), u.openWithCode() },
+	} {
+		t.Run(kind, func(t *testing.T) {
+			own, other := open(newSiteUser(t, wire.Policy{}))
+			own.changePassword()
+			if !own.isSignedIn() || other.isSignedIn() {
+				t.Fatalf("the own session goes on: %v; the other: %v", own.isSignedIn(), other.isSignedIn())
+			}
+
+			other.changePassword()
+			if other.isSignedIn() {
+				t.Error("a permit that had ended has got a next one")
+			}
+		})
+	}
+}
+
+func TestRetriedPasswordChangeGetsTheNextPermit(t *testing.T) {
+	s := newSiteUser(t, wire.Policy{}).enrol()
+	once := client.WithIdempotencyKey(s.context(), "once")
+	for range 2 {
+		answer := expect(t, wire.Done)(s.keep(s.ChangePassword(once, s.name, wire.PasswordChange{})))
+		if answer.Permit.IsZero() || !s.isSignedIn() {
+			t.Fatalf("the answer is %+v", answer)
+		}
+	}
+}
+
+func TestPermitCountsOnlyUnchangedAndForItsAccount(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	byPassword := u.openWithPassword().permit.Reveal()
+	problem(t, u.CheckPermit(t.Context(), "u-bob", wire.PermitCheck{Permit: wire.NewSecret(byPassword)}), "permit-ended")
+
+	s := u.enrol()
+	good := s.permit.Reveal()
+	forged := []string{"", "permit.", good + "A", good[:len(good)-1], strings.TrimPrefix(good, "permit.")}
+	for i := len("permit."); i < len(good); i += 7 {
+		changed := []byte(good)
+		changed[i] ^= 1
+		forged = append(forged, string(changed))
+	}
+	for _, text := range forged {
+		problem(t, u.CheckPermit(t.Context(), u.name, wire.PermitCheck{Permit: wire.NewSecret(text)}), "permit-ended")
+	}
+
+	u.moveToEmptyTenant()
+	if s.isSignedIn() {
+		t.Error("the permit counts in another tenant")
+	}
+}
+
+func TestPermitComesOnlyWithAProofForASignIn(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	u.enrol()
+
+	bare := expect(t, wire.Accepted)(u.Verify(t.Context(), u.name, wire.Verification{Code: u.nextCode()}))
+	read, err := u.GetSignIn(t.Context(), u.name, u.openWithCode().signIn, wire.SignInQuery{})
+	if err != nil || !read.Permit.IsZero() || !bare.Permit.IsZero() {
+		t.Errorf("a bare code gives %+v, and reading gives %+v, %v", bare, read, err)
+	}
+
+	withoutMark, err := u.BeginSignIn(t.Context(), "u-bob", wire.NewSignIn{})
+	if err != nil || !withoutMark.Permit.IsZero() || withoutMark.ID == "" {
+		t.Errorf("a sign-in without a mark is %+v, %v", withoutMark, err)
+	}
+}
+
+func TestCodeThatIsTypedElsewhereGivesNoStepUp(t *testing.T) {
+	o := newRig(t).owner(t, wire.Policy{})
+	v := o.allowSignIn(t, wire.PurposeBrowser)
+	atVPN := wire.Verification{PasswordAndCode: wire.NewSecret("password" + v.Code.Reveal())}
+	expect(t, wire.Done)(o.Verify(t.Context(), o.name, atVPN))
+
+	expect(t, wire.Ended)(o.Verify(t.Context(), o.name, v))
+	proved := client.WithStepUp(t.Context(), v.SignIn)
+	problem(t, errorOf(o.AddCredential(proved, o.name, wire.NewCredential{BackupCodes: true})), "step-up")
+	if x, err := o.GetSignIn(t.Context(), o.name, v.SignIn, wire.SignInQuery{}); err != nil || x.Proof != nil {
+		t.Errorf("the sign-in is %+v, %v", x, err)
+	}
+}
+
+func TestStepUpPassesFromAVerifierToAnEnroller(t *testing.T) {
+	o := newRig(t).owner(t, withPasskeys(wire.Policy{}))
+	enroller := o.rig.client(t, "tenant/"+o.tenant+"/enroller/other")
+	codes := wire.NewCredential{BackupCodes: true}
+	expect(t, wire.Done)(enroller.AddCredential(o.proved(t.Context(), t), o.name, codes))
+
+	// An id that a passkey signs has no secret, so it counts only from the client that began it.
+	x, _ := o.challenged(t, wire.PurposeChange, nil)
+	answer := expect(t, wire.Accepted)(o.Verify(t.Context(), o.name, wire.Verification{SignIn: x.ID, Code: o.code(0)}))
+	byID := client.WithStepUp(t.Context(), x.ID)
+	problem(t, errorOf(enroller.AddCredential(byID, o.name, codes)), "step-up")
+	expect(t, wire.Done)(o.AddCredential(byID, o.name, codes))
+	expect(t, wire.Done)(enroller.AddCredential(client.WithStepUp(t.Context(), answer.Permit.Reveal()), o.name, codes))
+}
+
+func TestConfirmedPhoneIsAStepUpOnlyForItsOwnRequest(t *testing.T) {
+	o := newRig(t).owner(t, wire.Policy{AllowReveal: true})
+	o.name = "bob"
+	phone := expect(t, wire.Sent)(o.AddCredential(t.Context(), o.name, newTextPhone("+41445550167"))).Issued.Credential
+	confirmed := expect(t, wire.Done)(o.ConfirmCredential(t.Context(), o.name, phone, wire.Confirmation{Code: o.sent(t, "", phone)}))
+
+	problem(t, errorOf(o.AddCredential(t.Context(), o.name, newApp)), "step-up")
+	problem(t, errorOf(o.AddCredential(client.WithStepUp(t.Context(), phone), o.name, newApp)), "step-up")
+	expect(t, wire.Done)(o.AddCredential(client.WithStepUp(t.Context(), confirmed.Permit.Reveal()), o.name, newApp))
+}
+
+func TestNewAppIsNotConfirmedByTheOldOne(t *testing.T) {
+	s := newSiteUser(t, wire.Policy{}).enrol()
+	oldCode := s.nextCode()
+	second := s.addApp()
+
+	expect(t, wire.Wrong)(s.confirm(second, oldCode))
+	expect(t, wire.Wrong)(s.confirm(second, wire.NewSecret("12345")))
+	expect(t, wire.Done)(s.confirm(second, s.nextCode()))
+
+	code := s.nextCode()
+	problem(t, errorOf(s.confirm(second, code)), "exists") // an enroller verifies no codes
+}
+
+func TestFirstPasskeyCreatesItsAccount(t *testing.T) {
+	o := newRig(t).owner(t, withPasskeys(wire.Policy{}))
+	o.name = "bob"
+	key := newPasskey(passkeytest.ES256)
+	expect(t, wire.Done)(o.AddCredential(t.Context(), o.name, o.created(t, key)))
+
+	if answer := expect(t, wire.Accepted)(o.tap(t, key)); answer.Permit.IsZero() {
+		t.Error("the passkey gives no permit")
+	}
+}
+
+func TestCodeGivesNoPermitWherePasskeysAreRequired(t *testing.T) {
+	o := newRig(t).owner(t, withPasskeys(wire.Policy{PasskeyRequired: true}))
+	v := o.allowSignIn(t, wire.PurposeChange)
+	if answer := expect(t, wire.Accepted)(o.Verify(t.Context(), o.name, v)); !answer.Permit.IsZero() {
+		t.Error("a code lets the user in")
+	}
+
+	first := o.created(t, newPasskey(passkeytest.ES256))
+	expect(t, wire.Done)(o.AddCredential(client.WithStepUp(t.Context(), v.SignIn), o.name, first))
+}
+
+func TestTypoIsAWrongThatDoesNotCount(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	made := expect(t, wire.Done)(u.AddCredential(u.enrol().context(), u.name, wire.NewCredential{BackupCodes: true}))
+	s := &siteSession{siteUser: u, remembered: wire.NewSecret("a damaged cookie")}
+	if err := s.sendPassword(); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, typo := range []string{"", " ", "1234", "12345", "my password"} {
+		expect(t, wire.Wrong)(s.sendCode(wire.NewSecret(typo)))
+	}
+	if failures := u.account(t).Failures; failures != 0 {
+		t.Errorf("%d typos have counted", failures)
+	}
+
+	backupCode, _, _ := strings.Cut(made.Issued.BackupCodes.Reveal(), "\n")
+	expect(t, wire.Accepted)(s.sendCode(wire.NewSecret(backupCode)))
+	expect(t, wire.Done)(s.keep(u.AddCredential(s.context(), u.name, wire.NewCredential{BackupCodes: true})))
+	if !s.isSignedIn() {
+		t.Error("new backup codes have signed their own session out")
+	}
+}
+
+func TestDoubleClickGetsTheFirstAnswer(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	s := u.openWithPassword()
+	app := s.addApp()
+	second, code := *s, u.nextCode()
+	expect(t, wire.Done)(s.confirm(app, code))
+	if !second.isSignedIn() {
+		t.Fatal("the second click on the first code is signed out")
+	}
+	expect(t, wire.Done)(second.confirm(app, code))
+
+	if err := s.sendPassword(); err != nil {
+		t.Fatal(err)
+	}
+	second, code = *s, u.nextCode()
+	expect(t, wire.Accepted)(s.sendCode(code))
+	expect(t, wire.Accepted)(second.sendCode(code))
+	if second.permit.Reveal() != s.permit.Reveal() || second.remembered.IsZero() {
+		t.Error("the second click lacks the permit or remembered")
+	}
+
+	u.wait(11 * time.Second)
+	expect(t, wire.Ended)(second.sendCode(code))
+}
+
+func TestDoubleClickGivesNoFreeGuess(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	u.enrol()
+	s := u.openWithCode()
+	code := codeOf(u.app, u.rig.Now())
+
+	listed := &siteSession{siteUser: u, signIn: bareID(s.signIn)}
+	expect(t, wire.Ended)(listed.sendCode(code))
+	expect(t, wire.Ended)(s.sendCode(wrong(code)))
+	expect(t, wire.Ended)(s.sendCode(code))
+	if failures := u.account(t).Failures; failures != 1 {
+		t.Errorf("the guess counts %d times", failures)
+	}
+}
+
+func TestStaleSessionCannotTurnTwoFactorOffByAskingTwice(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	s := u.enrol()
+	for _, pause := range []time.Duration{time.Hour, 8 * 24 * time.Hour} {
+		u.wait(pause)
+		problem(t, errorOf(s.turnOff()), "step-up")
+		problem(t, errorOf(u.DeleteAccount(s.context(), u.name)), "step-up")
+	}
+
+	staleMark := u.mark
+	s.stepUp()
+	expect(t, wire.Done)(s.turnOff())
+	if !s.isSignedIn() || len(u.account(t).Credentials) > 0 {
+		t.Errorf("the session has ended, or the account is %+v", u.account(t))
+	}
+
+	u.mark = staleMark // as if the answer was lost
+	u.openWithPassword()
+}
+
+func TestMarkRefusesWhatAnotherClusterDoesNotKnow(t *testing.T) {
+	for name, prepare := range map[string]func(*siteUser){
+		"a factor":     func(u *siteUser) { u.enrol() },
+		"a suspension": func(u *siteUser) { u.setSuspended(true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := newSiteUser(t, wire.Policy{})
+			prepare(u)
+			u.moveToEmptyTenant()
+
+			(&siteSession{siteUser: u}).changePassword() // which must not overwrite the mark
+			if got := u.refusal(); got != "behind-mark" {
+				t.Errorf("the sign-in gets %q", got)
+			}
+
+			u.mark = "" // by an administrator
+			u.openWithPassword()
+		})
+	}
+}
+
+func TestResumeOnAnotherClusterKeepsTheMarksFactor(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	u.enrol()
+	u.moveToEmptyTenant()
+	u.setSuspended(true)
+	u.setSuspended(false)
+
+	if got := u.refusal(); got != "behind-mark" {
+		t.Errorf("the sign-in gets %q", got)
+	}
+}
+
+func TestSuspensionHoldsWithoutAnAccount(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	s := u.openWithPassword()
+	u.setSuspended(true)
+	if got := u.refusal(); got != "suspended" {
+		t.Errorf("the sign-in gets %q", got)
+	}
+
+	problem(t, errorOf(u.PutSuspension(s.context(), u.name, wire.AccountSuspension{})), "step-up")
+	problem(t, errorOf(u.DeleteAccount(t.Context(), u.name)), "suspended")
+
+	expect(t, wire.Done)(u.PutSuspension(t.Context(), u.name, wire.AccountSuspension{})) // the site doesn't learn of it
+	u.openWithPassword()
+
+	u.setSuspended(true)
+	expect(t, wire.Done)(u.DeleteAccount(client.EvenIfSuspended(t.Context()), u.name))
+}
+
+func TestLostFactorNeverMakesThePasswordEnough(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	_, device := newDevice(t)
+	id := expect(t, wire.Done)(u.AddCredential(t.Context(), u.name, wire.NewCredential{Device: &device})).Issued.Credential
+	expect(t, wire.Done)(u.RemoveCredential(t.Context(), u.name, id, wire.Removal{Reason: "signed_out"}))
+	u.wait(8 * 24 * time.Hour)
+	if got, verdict := u.refusal(), u.account(t).Verdict; got != "no-working-factor" || verdict != wire.VerdictRefuse {
+		t.Fatalf("the sign-in gets %q, and the verdict is %s", got, verdict)
+	}
+
+	expect(t, wire.Done)(u.TurnOffTwoFactor(client.WithoutOwner(t.Context()), u.name))
+	u.enrol()
+}
+
+func TestRequiredSecondFactorRefusesAMissingAccount(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	before := u.openWithPassword()
+	u.policy(t, wire.Policy{AllowReveal: true, SecondFactor: "required"})
+	if got := u.refusal(); got != "enrolment-needed" || before.isSignedIn() {
+		t.Fatalf("the sign-in gets %q, or the session goes on", got)
+	}
+	problem(t, errorOf(u.GetAccount(t.Context(), u.name)), "enrolment-needed")
+
+	u.policy(t, wire.Policy{AllowReveal: true, SecondFactor: "optional"})
+	if before.isSignedIn() {
+		t.Error("the session has come back")
+	}
+}
+
+func TestUserEnrolsWhereASecondFactorIsRequired(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
+	s := &siteSession{siteUser: u}
+	s.addApp() // and closes the window
+
+	x, err := u.BeginSignIn(t.Context(), u.name, wire.NewSignIn{Mark: &u.mark})
+	if err != nil || !x.CanEnrol || !x.Permit.IsZero() {
+		t.Fatalf("the sign-in is %+v, %v", x, err)
+	}
+
+	app := s.addApp()
+	expect(t, wire.Done)(s.confirm(app, u.nextCode()))
+	if !s.isSignedIn() {
+		t.Error("the first code lets nobody in")
+	}
+	problem(t, errorOf(s.turnOff()), "policy")
+}
+
+func TestToolsAndTheLastReleaseGetNotFound(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
+	raw, url := u.rig.raw(t, "tenant/"+u.tenant+"/frontend/raw"), "https://"+u.rig.addr+"/v1/accounts/typo"
+	for name, headers := range map[string][]string{
+		"a tool":           {"User-Agent", "curl", wire.KnownAccountsOnlyHeader, "true"},
+		"the last release": nil, // Go's own User-Agent
+	} {
+		headers = append(headers, "Content-Type", "application/json")
+		read := send(t, raw, "GET "+url, "", headers...)
+		suspension := send(t, raw, "PUT "+url+"/suspension", `{"suspended": true}`, headers...)
+		if read.problem() != "not-found" || suspension.problem() != "not-found" {
+			t.Errorf("%s gets %s and %s", name, read.body, suspension.body)
+		}
+	}
+}
+
+func TestNameInOtherCaseIsRefused(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	u.enrol()
+	u.name, u.mark = "U-Ann", ""
+
+	const refused = "name-differs-by-case"
+	if got := u.refusal(); got != refused {
+		t.Errorf("the sign-in gets %q", got)
+	}
+	problem(t, errorOf(u.GetAccount(t.Context(), u.name)), refused)
+	problem(t, errorOf(u.PutSuspension(t.Context(), u.name, wire.AccountSuspension{Suspended: true})), refused)
+	problem(t, errorOf(u.AddCredential(t.Context(), u.name, newApp)), refused)
+	u.begin(t, wire.NewSignIn{}) // a stranger learns nothing
+
+	u.policy(t, wire.Policy{AllowReveal: true, CaseSensitiveNames: true})
+	u.enrol()
+	u.policy(t, wire.Policy{AllowReveal: true})
+	u.openWithCode() // an existing pair goes on working
+}
