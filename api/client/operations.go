@@ -263,10 +263,10 @@ func (c *Client) Invite(ctx context.Context, account string, r wire.NewInvitatio
 // proposal. A reset is for managed accounts. It clears the credentials, all trusted browsers, earlier proofs, open
 // sign-ins, a recovery and the lock, and issues an invitation for 7 days. The webhook and all devices and phones,
 // including those that it revokes, are notified, with a veto token. Alternatively, officers can unlock an account, lift
-// a suspension, invite its owner to add a credential, give them a temporary pass, or give accounts their directory ids.
-// An invitation and a pass have the waiting period and the veto of a reset. No officer approves for their own account.
-// The help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link in
-// a tenant that isn't managed.
+// a suspension, remove a factor, invite its owner to add a credential, give them a temporary pass, or give accounts
+// their directory ids. An invitation and a pass have the waiting period and the veto of a reset. No officer approves
+// for their own account. The help desk may ask too. It has no vote. Operators may ask only if they are the tenant's
+// officers. In a tenant that isn't managed, operators ask for link, resume and remove, and approve them.
 func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/resets", r)
 }

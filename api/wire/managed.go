@@ -40,7 +40,8 @@ func FingerprintInvitation(token Secret) string {
 }
 
 // Resets is a request for officers to approve an action on accounts. The action is a reset, unless the request has one
-// of link, unlock, resume, invite and pass_hours.
+// of link, unlock, resume, remove, invite and pass_hours. In a tenant that isn't managed, the operators approve link,
+// resume and remove, and the other actions are refused.
 type Resets struct {
 	// Required, except with link.
 	Accounts []Reset `json:"accounts,omitzero" minItems:"1" maxItems:"50"`
@@ -51,6 +52,9 @@ type Resets struct {
 	Unlock bool `json:"unlock,omitzero"`
 	// Only lift the suspension of each account, or of its named credentials. That of the directory stays.
 	Resume bool `json:"resume,omitzero"`
+	// Only remove the named factors of each account. No invitation is issued. Taking the last one starts the waiting
+	// period of a removal.
+	Remove bool `json:"remove,omitzero"`
 	// Only issue an invitation, which adds a credential. None is revoked.
 	Invite bool `json:"invite,omitzero"`
 	// Only give each account a temporary pass, which works for so many hours after the wait of a reset.
@@ -73,6 +77,7 @@ type SupportCase struct {
 type Reset struct {
 	Account string `json:"account" minLength:"1" maxLength:"128" example:"alice"`
 	// The ids of the credentials that end. Default: all. With resume: those whose suspension is lifted. Default: the account's.
+	// Required with remove.
 	Credentials []string `json:"credentials,omitzero" maxItems:"32"`
 	// The SHA-256 of the invitation's token. Draw the token yourself, with 128 random bits in at most 64 characters, and give it
 	// only to the owner. Required for a reset, and with invite.

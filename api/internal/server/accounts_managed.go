@@ -30,11 +30,11 @@ Officers decide the proposal. A reset is for managed accounts. It clears the cre
 a recovery and the lock, and issues an invitation for 7 days. The webhook and all devices and phones, including those that it revokes, are
 notified, with a veto token.
 
-Alternatively, officers can unlock an account, lift a suspension, invite its owner to add a credential, give them a temporary pass, or give
+Alternatively, officers can unlock an account, lift a suspension, remove a factor, invite its owner to add a credential, give them a temporary pass, or give
 accounts their directory ids. An invitation and a pass have the waiting period and the veto of a reset. No officer approves for their own account.
 
-The help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers, or with link
-in a tenant that isn't managed.`, (*API).resetAccounts).withStatusCreated(),
+The help desk may ask too. It has no vote. Operators may ask only if they are the tenant's officers. In a tenant that isn't
+managed, operators ask for link, resume and remove, and approve them.`, (*API).resetAccounts).withStatusCreated(),
 }
 
 // resolveTenantAndAccount fills in the tenant of an operator or officer, and the name under which the account is stored.

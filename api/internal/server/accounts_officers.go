@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -32,6 +33,16 @@ func checkCarriesProposals(s machine.State, c *call, tenant string) error {
 	_, isManaged, err := s.Officers(tenant)
 	if err == nil && !isManaged {
 		return node.ErrNotManaged
+	}
+	return err
+}
+
+// checkSeesResets returns nil if the caller may see a proposal about accounts. The tenant's officers may. If it isn't
+// managed, the operators see those that they decide.
+func checkSeesResets(s machine.State, c *call, act *machine.ResetAccounts) error {
+	_, err := node.OfficerName(s, c.Caller, act.Tenant)
+	if errors.Is(err, node.ErrNotManaged) && c.Role == node.Operator && (act.Resume || act.Remove) {
+		return nil
 	}
 	return err
 }

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -33,14 +35,14 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 		return a.linkAccounts(ctx, c, r.Link, supportCase)
 	}
 
-	policy, err := a.node.Policy(c.Tenant)
+	policy, err := a.node.PolicyWithLevel(c.Tenant)
 	if err != nil {
 		return nil, err
 	}
 
 	q := &machine.ResetAccounts{
 		Tenant: c.Tenant, Unlock: r.Unlock, Resume: r.Resume, Invite: r.Invite, PassHours: uint16(r.PassHours),
-		Explained: true,
+		Remove: r.Remove, Explained: true,
 	}
 	for i := range r.Accounts {
 		reset, err := a.prepareAccountReset(ctx, c, policy, r, i)
@@ -61,7 +63,8 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 	if err := a.checkEnoughApprovers(&act); err != nil {
 		return nil, err
 	}
-	return a.openProposal(ctx, c, machine.Propose{By: c.proposerToOfficers(), Act: act, SupportCase: supportCase})
+	by := cmp.Or(c.proposerToOfficers(), path.Base(c.Identity)) // an operator, if the tenant isn't managed
+	return a.openProposal(ctx, c, machine.Propose{By: by, Act: act, SupportCase: supportCase})
 }
 
 // parseSupportCase returns the support case of a request, or nil if it has none. The schema has checked how the caller
@@ -72,7 +75,8 @@ func parseSupportCase(c *call, r *wire.Resets) (*machine.SupportCase, error) {
 	}
 
 	continuesLinks := r.Link != nil && r.Link.Proposal != ""
-	if continuesLinks || c.proposerToOfficers() == "" {
+	linksWithoutOfficers := r.Link != nil && c.proposerToOfficers() == ""
+	if continuesLinks || linksWithoutOfficers {
 		return nil, invalidField("support_case", "is only for a new proposal to officers")
 	}
 	if number := r.SupportCase.TicketNumber; number != "" {
@@ -87,8 +91,13 @@ func parseSupportCase(c *call, r *wire.Resets) (*machine.SupportCase, error) {
 
 // validateOfficersAct checks that the request asks officers for exactly one action.
 func validateOfficersAct(r *wire.Resets) error {
-	choices := []fieldChoice{{"accounts", len(r.Accounts) > 0, "unlock resume invite pass_hours"}, {"link", r.Link != nil, ""}}
-	acts := []extraField{{"unlock", r.Unlock}, {"resume", r.Resume}, {"invite", r.Invite}, {"pass_hours", r.PassHours != 0}}
+	choices := []fieldChoice{
+		{"accounts", len(r.Accounts) > 0, "unlock resume remove invite pass_hours"}, {"link", r.Link != nil, ""},
+	}
+	acts := []extraField{
+		{"unlock", r.Unlock}, {"resume", r.Resume}, {"remove", r.Remove}, {"invite", r.Invite},
+		{"pass_hours", r.PassHours != 0},
+	}
 	if err := validateChoice(choices, acts...); err != nil {
 		return err
 	}
@@ -100,9 +109,15 @@ func validateOfficersAct(r *wire.Resets) error {
 }
 
 // authorizeProposerToOfficers checks that the caller may make a proposal to the tenant's officers. A help desk may if
-// the tenant is managed. An operator must be one of its officers, except to link the accounts of a tenant that isn't
-// managed.
+// the tenant is managed. An operator must be one of its officers, except for what the operators decide in a tenant that
+// isn't managed: see machine.State.Deciders.
 func (a *API) authorizeProposerToOfficers(ctx context.Context, c *call, r *wire.Resets) (err error) {
+	if r.Remove {
+		if err := a.node.NeedLevel(ctx, account.LevelPermits); err != nil {
+			return err
+		}
+	}
+
 	switch c.Role {
 	case node.Helpdesk:
 		if err := a.node.Sync(ctx); err != nil {
@@ -113,6 +128,9 @@ func (a *API) authorizeProposerToOfficers(ctx context.Context, c *call, r *wire.
 		c.officer, err = a.lookUpOfficerName(ctx, c)
 		if errors.Is(err, node.ErrNotManaged) && r.Link != nil {
 			return nil
+		}
+		if errors.Is(err, node.ErrNotManaged) && (r.Resume || r.Remove) {
+			return a.node.NeedLevel(ctx, account.LevelPermits)
 		}
 	}
 
@@ -128,7 +146,8 @@ func (a *API) checkEnoughApprovers(act *machine.Command) error {
 	officers, err := node.View(a.node, func(s machine.State) (machine.Roster, error) { return s.Approvers(act) })
 	if left := officers.CountApprovers(act, nil); err == nil && left < officers.Approvals {
 		return invalidField("accounts", fmt.Sprintf("name the account of an officer, who can't approve for it. %d must sign, and %d are left: "+
-			"propose each officer's account alone, or have the operators add an officer to the policy", officers.Approvals, left))
+			"propose each officer's account alone, or have the operators add an officer to the policy. "+
+			"In a tenant without officers, that goes for operators", officers.Approvals, left))
 	}
 	return err
 }
@@ -144,6 +163,9 @@ func (a *API) prepareAccountReset(ctx context.Context, c *call, p account.Policy
 	}
 	if r.PassHours != 0 && reset.Name != x.Account {
 		return reset, invalidField(field, "must be spelt as the account is stored, because the hashes of the codes cover it")
+	}
+	if !p.Managed && reset.Name != x.Account { // an operator can't look it up, and must know what they sign
+		return reset, invalidField(field, fmt.Sprintf("must be spelt as the account is stored: %+q", reset.Name))
 	}
 
 	state, err := a.node.Account(c.Tenant, reset.Name)
@@ -181,7 +203,7 @@ func (a *API) prepareAccountReset(ctx context.Context, c *call, p account.Policy
 // findMistakeInReset says what is wrong with one account's fields in a request for resets, or returns "".
 func findMistakeInReset(r *wire.Resets, x wire.Reset) string {
 	isPass := r.PassHours != 0
-	invites := !r.Unlock && !r.Resume && !isPass
+	invites := !r.Unlock && !r.Resume && !r.Remove && !isPass
 	switch {
 	case !wire.IsAccountName(x.Account):
 		return accountRule
@@ -192,21 +214,25 @@ func findMistakeInReset(r *wire.Resets, x wire.Reset) string {
 	case !invites && len(x.InvitationSHA256) > 0:
 		return "can have an invitation_sha256 only for a reset, or with invite"
 	case (r.Invite || isPass) && len(x.Credentials) > 0:
-		return "can name credentials only for a reset, or with resume"
+		return "can name credentials only for a reset, or with resume or remove"
+	case r.Remove && len(x.Credentials) == 0:
+		return "must name the credentials to remove"
 	case isPass != (len(x.PassCodes) > 0), slices.ContainsFunc(x.PassCodes, func(hash []byte) bool { return len(hash) != sha256.Size }):
 		return "must have pass_codes of 32 bytes each with pass_hours, and none otherwise"
 	}
 	return ""
 }
 
-// findObstacleToOfficers returns the reason why a tenant's officers can't act on an account, such as that it was
-// deleted or isn't managed yet. It returns "" if they can.
+// findObstacleToOfficers returns the reason why a tenant's officers, or the operators in their place, can't act on an
+// account, such as that it was deleted or isn't managed yet. It returns "" if they can.
 func findObstacleToOfficers(p account.Policy, state *account.State, now account.Time) string {
 	switch {
 	case state == nil || state.Phantom:
 		return "is not an account of this tenant"
 	case state.Management.Erase != 0:
 		return "was deleted: an enroller has to resume it first"
+	case !p.Managed:
+		return ""
 	case state.Management.From > now:
 		return "was created before the tenant was managed, and becomes managed at " +
 			node.Moment(state.Management.From).Format("2006-01-02 15:04 MST")
@@ -216,11 +242,21 @@ func findObstacleToOfficers(p account.Policy, state *account.State, now account.
 	return ""
 }
 
-// findObstacleToAct returns why a temporary pass or the lifting of a suspension wouldn't help an account, or "" if it
-// would.
+// obstaclesToRemoval explains the refusals of account.RemoveFactors that don't pass by themselves.
+var obstaclesToRemoval = map[account.Outcome]string{
+	account.KeysOnly:  "takes only passkeys, so one of them has to sign a removal: suspend the passkey instead",
+	account.TwoStepOn: "has two-step verification, whose phones only its owner changes: suspend the phone instead",
+	account.NotFound:  "must name each credential once, and only factors that the account has",
+	account.LastPhone: "has two-factor protection, which needs one confirmed phone: suspend the phone instead",
+}
+
+// findObstacleToAct returns why a temporary pass, a removal or the lifting of a suspension wouldn't help an account, or
+// "" if it would.
 func findObstacleToAct(p account.Policy, state *account.State, r *wire.Resets, x wire.Reset) string {
 	isPass, liftsAccount := r.PassHours != 0, r.Resume && len(x.Credentials) == 0
 	switch {
+	case r.Remove:
+		return obstaclesToRemoval[(&account.RemoveFactors{Credentials: x.Credentials}).Check(p, state)]
 	case isPass && (state.Passkeys.Only || p.PasskeyRequired):
 		return "takes only passkeys, so no pass would work: invite its owner to add a passkey"
 	case isPass && state.Enrolment.Mode == account.TwoStep:
@@ -241,7 +277,9 @@ func wireResets(q *machine.ResetAccounts) *wire.Resets {
 		return nil
 	}
 
-	w := &wire.Resets{Unlock: q.Unlock, Resume: q.Resume, Invite: q.Invite, PassHours: int(q.PassHours)}
+	w := &wire.Resets{
+		Unlock: q.Unlock, Resume: q.Resume, Remove: q.Remove, Invite: q.Invite, PassHours: int(q.PassHours),
+	}
 	for _, a := range q.Accounts {
 		x := wire.Reset{Account: a.Name, Credentials: a.Credentials}
 		if a.Invitation != [sha256.Size]byte{} {

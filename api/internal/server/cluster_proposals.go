@@ -108,7 +108,7 @@ func proposalVisibleTo(s machine.State, c *call, p machine.Proposal) (x visibleP
 	if c.Role == node.Helpdesk {
 		err = checkCarriesProposals(s, c, p.Act.OfficersTenant())
 	} else if q := p.Act.ResetAccounts; q != nil {
-		_, err = node.OfficerName(s, c.Caller, q.Tenant)
+		err = checkSeesResets(s, c, q)
 	} else if q := p.Act.LinkAccounts; q != nil {
 		err = checkSeesLinks(s, c, q.Tenant)
 	} else if c.Role == node.Officer {
