@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/term"
 )
 
 func newAccountCommand(o *connection) *cobra.Command {
@@ -26,20 +27,7 @@ func newAccountCommand(o *connection) *cobra.Command {
 			Example: "  strongroom account get alice",
 			RunE:    o.runRequest(func(q request) (any, error) { return q.GetAccount(q.ctx, q.args[0]) }),
 		},
-		addBatchDelete(o, &cobra.Command{
-			Use:   "delete [ACCOUNT]",
-			Short: "Delete an account with all its credentials",
-			Long: `Deletes an account that has no credentials or phones at once. Any other account needs a second factor from its owner:
-name the sign-in in --step-up. Without it, the owner is notified, and exit code 4 says that you have to wait. Run the same
-command again at the time in retry_at.
-
-A managed account is suspended at once instead, and the cluster erases it at that time.`,
-			Example: "  strongroom account delete alice",
-			PreRunE: func(_ *cobra.Command, args []string) error {
-				return o.Confirm(args[0], "This deletes account "+args[0]+" with all its credentials for good.")
-			},
-			RunE: o.runRequest(o.deleteAccount),
-		}),
+		newAccountDeleteCommand(o), newAccountTurnOffCommand(o),
 		&cobra.Command{
 			Use:   "end-session ACCOUNT SESSION",
 			Short: "Revoke one or all of a user's sessions",
@@ -71,6 +59,7 @@ checkpoint. Anyone can check it offline with ` + "`strongroom audit receipt`" + 
 func newAccountVerifyCommand(o *connection) *cobra.Command {
 	var r wire.Verification
 	var receipt string
+	var isRenamed bool
 	proofs := map[string]*wire.Secret{
 		"code": &r.Code, "password_and_code": &r.PasswordAndCode, "app_password": &r.AppPassword,
 		"backup_code": &r.BackupCode, "recovery_key": &r.RecoveryKey,
@@ -80,10 +69,10 @@ func newAccountVerifyCommand(o *connection) *cobra.Command {
 		Use:   "verify ACCOUNT",
 		Short: "Verify a code for an account",
 		Long: `Reads a code from stdin, or from the terminal without echo, and prints the outcome. This is one
-attempt. Exit code 4: the code was not accepted. Exit code 1 can mean that the outcome is unknown: repeat it with the
-same --idempotency-key.`,
+attempt. Exit code 4: the code was not accepted, or the account's owner was renamed. Exit code 1 can mean that the
+outcome is unknown: repeat it with the same --idempotency-key.`,
 		Example: `  oathtool --totp -b @seed | strongroom account verify alice
-  strongroom account verify alice --sign-in mfzgk5dfon2gs3th --receipt receipt
+  strongroom account verify alice --sign-in "$id" --receipt receipt
   strongroom account verify alice --proof app_password --service imap --address 192.0.2.7`,
 		PreRunE: func(c *cobra.Command, _ []string) (err error) {
 			secret := proofs[proof]
@@ -96,9 +85,14 @@ same --idempotency-key.`,
 		RunE: o.runRequest(func(q request) (any, error) {
 			r.Receipt = receipt != ""
 			answer, err := q.Verify(q.ctx, q.args[0], r)
-			if err != nil || receipt == "" {
-				return answer, err
+			if err != nil {
+				return nil, err
 			}
+			isRenamed = answer.Renamed
+			if receipt == "" {
+				return answer, nil
+			}
+
 			// The code is spent: the outcome is printed whatever becomes of the file.
 			if answer.Receipt == "" {
 				o.Say("there is no receipt yet, or this tenant gets none for such an outcome")
@@ -108,7 +102,15 @@ same --idempotency-key.`,
 			answer.Receipt = ""
 			return answer, nil
 		}),
-	}, &r, "receipt", "passkey")
+		PostRunE: func(*cobra.Command, []string) error {
+			if !isRenamed {
+				return nil
+			}
+			return term.WithExit(term.ExitRefused, errors.New("the proof is right, but the account's owner was renamed, "+
+				"and somebody else may have this name now: don't let the user in"))
+		},
+	}, &r, "receipt", "passkey", "remember")
+	o.addPrintPermitFlag(c)
 	c.Flags().StringVar(&proof, "proof", proof,
 		"What is on stdin: code, password_and_code, app_password, backup_code or recovery_key")
 	c.Flags().StringVar(&receipt, "receipt", "",

@@ -130,7 +130,7 @@ func addInvitationFlags(o *connection, c *cobra.Command, r *wire.NewCredential) 
 			if err := o.DrawQR(answer.Issued.URI); err != nil {
 				o.Say("%v", err) // the URI is shown only once
 			}
-			o.Say("scan it, then give its first code to `strongroom account verify`: that makes it a factor")
+			o.Say("scan it, then give its first code to `strongroom credential confirm`: that makes it a factor")
 		}
 		return answer, err
 	})

@@ -36,7 +36,7 @@ func (o *connection) proposeToOfficers(ctx context.Context, d *invitation.Delive
 	return d.ProposeResets(ctx, r)
 }
 
-// findProposersTenant refuses all keys but an officer's and a help desk's.
+// findProposersTenant refuses all keys but an officer's, an operator's and a help desk's.
 func (o *connection) findProposersTenant(ctx context.Context, cluster *client.Client) (string, error) {
 	if o.operator != nil {
 		return o.tenantHeader, nil
@@ -53,7 +53,7 @@ func (o *connection) findProposersTenant(ctx context.Context, cluster *client.Cl
 	}
 	return "", term.WithExit(term.ExitUsage,
 		errors.New("officers sign this: give --credentials a folder with an officer's SSH key, "+
-			"or with the help desk's key"))
+			"or with the help desk's key. If the tenant isn't managed, operators can resume and remove"))
 }
 
 // signIfOfficer has an officer read and sign their new proposal. The help desk has no vote.

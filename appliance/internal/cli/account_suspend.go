@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/bulk"
 	"strongroom.internal/appliance/internal/admin/invitation"
-	"strongroom.internal/appliance/internal/base/term"
 )
 
 func newAccountSuspensionCommands(o *connection) []*cobra.Command {
@@ -64,18 +62,25 @@ func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 		o.newResumeCommand(&cobra.Command{
 			Use:     "resume [ACCOUNT] [CREDENTIAL...]",
 			Short:   "Resume a suspended credential",
-			Long:    "An enroller does it at once. If the policy has enforce_step_ups, that needs --step-up.",
+			Long:    "An enroller does it at once, with another factor of the owner in --step-up.",
 			Example: "  strongroom credential resume alice x9d3hf6kq2wv7ran",
 		}, rowOf, suspendOrResumeRows(&wire.AccountSuspension{}, true)),
 	}
 }
 
-// newResumeCommand is newBatchCommand for a command that lifts suspensions, or proposes that to officers.
+// proposeHelp describes --propose, for the acts that operators approve in a tenant without officers.
+const proposeHelp = `
+With --propose, officers decide. That needs the SSH key of one and --tenant, or the help desk's key.
+In a tenant that isn't managed, the operators decide, and it needs the SSH key of one and --tenant.`
+
+const proposeFlagHelp = "Propose it to the tenant's officers, or to the operators if it isn't managed"
+
+// newResumeCommand is newBatchCommand for a command that lifts suspensions, or proposes that.
 func (o *connection) newResumeCommand(
 	c *cobra.Command, rowsOf func([]string) []bulk.Name, liftAtOnce func(context.Context, *bulk.Batch) error,
 ) *cobra.Command {
-	c.Long += "\nWith --propose, officers decide. That needs the SSH key of one and --tenant, or the help desk's key."
-	isProposed := c.Flags().Bool("propose", false, "Propose it to the officers of a managed tenant")
+	c.Long += proposeHelp
+	isProposed := c.Flags().Bool("propose", false, proposeFlagHelp)
 	var supportCase wire.SupportCase
 	addSupportCaseFlags(c, &supportCase)
 
@@ -174,60 +179,4 @@ func warnOfActiveCredentials(ctx context.Context, b *bulk.Batch, account string)
 		}
 		b.Say("%s %s (%q) still works: suspend it too if it was on the same phone", k.Kind, k.ID, name)
 	}
-}
-
-// addBatchDelete lets the command that deletes one account take a file instead.
-func addBatchDelete(o *connection, c *cobra.Command) *cobra.Command {
-	confirmOne, deleteOne := c.PreRunE, c.RunE
-	o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {
-		if n := strconv.Itoa(len(b.Rows)); !b.DryRun {
-			if err := b.Confirm(n, "This deletes "+n+" accounts with all their credentials for good."); err != nil {
-				return err
-			}
-		}
-		return b.ForEachRow(ctx, "deleted", func(ctx context.Context, i int) error { return deleteOrScheduleErasure(ctx, b, b.Rows[i].Account) })
-	})
-	deleteMany := c.RunE
-	c.PreRunE = nil
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if len(args) == 0 || c.Flags().Changed("file") || c.Flags().Changed("dry-run") {
-			return deleteMany(c, args)
-		}
-		if err := confirmOne(c, args); err != nil {
-			return err
-		}
-		return deleteOne(c, args)
-	}
-	return c
-}
-
-// deleteAccount counts the scheduled erasure of a managed account as a success: nobody has to run the command again.
-func (o *connection) deleteAccount(q request) (any, error) {
-	answer, err := q.DeleteAccount(q.ctx, q.args[0])
-	if err != nil || answer.Outcome != wire.TooSoon {
-		return answer, err
-	}
-	if a, err := q.GetAccount(q.ctx, q.args[0]); err != nil || a.ErasedAt.IsZero() {
-		return answer, nil
-	}
-	o.Say("the account is suspended, and the cluster erases it at %s", term.FormatTime(answer.RetryAt))
-	if o.Format == "json" {
-		return alreadyPrinted{}, o.Print(answer)
-	}
-	return alreadyPrinted{}, nil
-}
-
-// deleteOrScheduleErasure counts a managed account as deleted once the cluster has scheduled its erasure.
-func deleteOrScheduleErasure(ctx context.Context, b *bulk.Batch, name string) error {
-	if !b.DryRun {
-		answer, err := b.Cluster.DeleteAccount(ctx, name)
-		if err != nil || answer.Outcome == wire.Done {
-			return err
-		}
-	}
-	a, err := b.Cluster.GetAccount(ctx, name)
-	if err != nil || b.DryRun || !a.ErasedAt.IsZero() {
-		return err
-	}
-	return bulk.RowError("the account isn't managed, so its owner was told: delete it again from " + term.FormatTime(a.RemovableAt))
 }

@@ -33,6 +33,8 @@ type connection struct {
 	newTenant   bool
 	byLogin     bool
 
+	printsPermit bool // see addPrintPermitFlag
+
 	idempotencyKey, stepUp string      // the headers Idempotency-Key and Step-Up
 	tenantHeader           string      // the header Tenant
 	operator               ssh.Signer  // nil for other clients
@@ -65,8 +67,8 @@ func (o *connection) addRequestFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
 	f.StringVar(&o.idempotencyKey, "idempotency-key", "",
 		"Retry a request safely: for ten minutes, the same key gets the same response (default: a new key)")
-	f.StringVar(&o.stepUp, "step-up", "", "Id of a sign-in with --purpose change that was just verified, "+
-		"as proof of a fresh second factor")
+	f.StringVar(&o.stepUp, "step-up", "", "Proof of a fresh second factor: a permit, or the whole id "+
+		"that strongroom sign-in begin --purpose change has printed")
 	f.StringVar(&o.tenantHeader, "tenant", "", "Tenant of the accounts; only operators and officers need it")
 	f.BoolVar(&o.byLogin, "by-login", false, "Treat each ACCOUNT as a user's login, and find their account")
 	return o.addConnectionFlags(c)
@@ -243,6 +245,7 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 		case fileAnswer:
 			return writeFileAnswer(o.Terminal, answer)
 		}
+		o.hidePermit(answer)
 		if err := o.Print(answer); err != nil {
 			return err
 		}

@@ -6,7 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/bulk"
+	"strongroom.internal/appliance/internal/admin/invitation"
 	"strongroom.internal/appliance/internal/base/certfile"
 )
 
@@ -69,14 +72,14 @@ func newCredentialAddCommand(o *connection) *cobra.Command {
 	var password wire.AppPassword
 	return newCommandGroup("add", "Add a credential", `
 An account that has a credential, a confirmed phone or protection needs a fresh second factor for this: finish a
-sign-in with the purpose change (strongroom sign-in begin ACCOUNT --purpose change), and name it in --step-up. An app
-password needs that only if protection is on. Secrets are shown once, alone on stdout.`, newCredentialAddDeviceCommand(o), addCredentialCommand{
+sign-in with the purpose change (strongroom sign-in begin ACCOUNT --purpose change), and give its whole id in --step-up.
+The permit of strongroom credential confirm --print-permit works too. Secrets are shown once, alone on stdout.`, newCredentialAddDeviceCommand(o), addCredentialCommand{
 		command: cobra.Command{
 			Use:   "authenticator ACCOUNT",
 			Short: "Add an authenticator app, and show its seed once",
 			Long: `Prints an otpauth URI. Anyone who sees it can generate codes. The policy has to allow it:
 allow_reveal. With --output json, the response also contains a QR code (SVG). To add an existing seed, see strongroom
-account import. The seed doesn't count as a factor until its first correct code: strongroom account verify ACCOUNT.`,
+account import. The seed doesn't count as a factor until its first correct code: strongroom credential confirm.`,
 			Example: `  strongroom credential add authenticator alice --issuer "Example Bank"`,
 		},
 		details: &authenticator,
@@ -111,7 +114,7 @@ allow_app_passwords. --expires-at also takes a duration from now.`,
 			Short: "Create ten backup codes, and show them once",
 			Long: `Each code works once, even on a locked account: strongroom account verify ACCOUNT --proof backup_code. A new set
 revokes the old one. It always needs a fresh second factor in --step-up.`,
-			Example: "  strongroom credential add backup-codes alice --step-up mfzgk5dfon2gs3th",
+			Example: "  strongroom credential add backup-codes alice --step-up \"$id\"",
 		},
 		prepare: func(r *wire.NewCredential) error { r.BackupCodes = true; return nil },
 	}.build(o), addCredentialCommand{
@@ -162,9 +165,12 @@ func newCredentialConfirmCommand(o *connection) *cobra.Command {
 	var resynchronise bool
 	c := &cobra.Command{
 		Use:   "confirm ACCOUNT CREDENTIAL",
-		Short: "Confirm a phone with its code, or resynchronise an authenticator",
-		Long: `Reads the code that was sent to a phone from stdin. With --resynchronise, it reads two consecutive codes from an
-authenticator, one per line. Wrong codes count towards the account's lockout.`,
+		Short: "Confirm a new phone or authenticator with its code, or resynchronise an authenticator",
+		Long: `Reads the code that was sent to a phone, or the first code of an authenticator, from stdin. To add another credential
+right afterwards, such as a device, give --print-permit, and pass the permit in --step-up.
+
+With --resynchronise, it reads two consecutive codes from an authenticator, one per line. Wrong codes count towards the
+account's lockout.`,
 		Example: `  strongroom credential confirm alice k2v5qhxn7ayd3wcr
   strongroom credential confirm alice c4tq7m2zyh5wn8kd --resynchronise`,
 		PreRunE: func(*cobra.Command, []string) (err error) {
@@ -185,35 +191,69 @@ authenticator, one per line. Wrong codes count towards the account's lockout.`,
 	}
 	c.Flags().BoolVar(&resynchronise, "resynchronise", false,
 		"Find the clock or counter of an authenticator by two codes")
+	o.addPrintPermitFlag(c)
 	return c
 }
 
 func newCredentialRemoveCommand(o *connection) *cobra.Command {
 	var r wire.Removal
 	var all wire.Removals
+	var isProposed bool
+	var supportCase wire.SupportCase
 	c := &cobra.Command{
 		Use:   "remove ACCOUNT [CREDENTIAL]",
 		Short: "Remove a credential, or all browsers or app passwords",
-		Long: "When the outcome is done, no node accepts the credential any more.\nRemoving the last credential has " +
-			"a waiting period, like deleting an account.\nIf the policy has enforce_step_ups, a factor needs " +
-			"--step-up or a reset, and the last one that works can't be removed.",
-		Example: `  strongroom credential remove alice x9d3hf6kq2wv7ran
+		Long: `When the outcome is done, no node accepts the credential any more. A factor needs its owner's --step-up, and then the
+last one that works can't be removed. Without the owner, as for a returned key fob, give --propose. That issues no
+invitation. If it takes the last factor, the password alone doesn't sign in, and nothing can be added for removal_days.
+` + proposeHelp,
+		Example: `  strongroom credential remove alice x9d3hf6kq2wv7ran --step-up "$id"
+  strongroom credential remove alice x9d3hf6kq2wv7ran --propose --tenant acme
   strongroom credential remove alice --kind app_password`,
 		PreRunE: func(c *cobra.Command, args []string) error {
 			if (all.Kind != "") == (len(args) == 2) {
 				return usageError(c, errors.New("name a credential, or give --kind"))
 			}
+			if isProposed { // the signature confirms it
+				return nil
+			}
+			if err := checkNoSupportCase(c, supportCase, "--propose"); err != nil {
+				return err
+			}
+
 			if all.Kind != "" {
 				return o.Confirm(args[0], fmt.Sprintf("This removes every %s of account %s.", all.Kind, args[0]))
 			}
 			return o.Confirm(args[1], fmt.Sprintf("This removes credential %s of account %s.", args[1], args[0]))
 		},
-		RunE: o.runRequest(func(q request) (any, error) {
-			if all.Kind != "" {
-				return nil, q.RemoveCredentials(q.ctx, q.args[0], all)
-			}
-			return q.RemoveCredential(q.ctx, q.args[0], q.args[1], r)
-		}),
 	}
-	return addFieldFlags(addFieldFlags(c, &r), &all)
+	c.RunE = o.runRequest(func(q request) (any, error) {
+		switch {
+		case isProposed:
+			q.ctx = client.WithTenant(c.Context(), o.tenantHeader) // without a deadline: reading takes time
+			return alreadyPrinted{}, o.proposeRemoval(q, supportCase)
+		case all.Kind != "":
+			return nil, q.RemoveCredentials(q.ctx, q.args[0], all)
+		}
+
+		answer, err := q.RemoveCredential(q.ctx, q.args[0], q.args[1], r)
+		if name := wire.ProblemName(err); name == "step-up" || name == "last-factor" {
+			o.Say("to remove a factor without its owner, give --propose")
+		}
+		return answer, err
+	})
+
+	addFieldFlags(addFieldFlags(c, &r), &all)
+	c.Flags().BoolVar(&isProposed, "propose", false, proposeFlagHelp)
+	c.MarkFlagsMutuallyExclusive("propose", "kind")
+	addSupportCaseFlags(c, &supportCase)
+	return c
+}
+
+// proposeRemoval proposes to remove the credential in a request's arguments.
+func (o *connection) proposeRemoval(q request, supportCase wire.SupportCase) error {
+	row := bulk.Name{Account: q.args[0], Credential: q.args[1]}
+	batch := &bulk.Batch{Terminal: o.Terminal, Cluster: q.Client, Timeout: o.timeout, Rows: []bulk.Name{row}}
+	removal := invitation.Reset{Remove: true, SupportCase: supportCase}
+	return o.proposeToOfficers(q.ctx, &invitation.Delivery{Batch: batch}, removal)
 }

@@ -31,8 +31,8 @@ then these names are logins, UPNs or DOMAIN\name, and each token goes to the acc
 
 To assign key fobs, choose one with --serial, or those of a table with --skip-stock. An account that has a factor
 needs --step-up or --invitations. So does one that has lost its last factor, if it is managed, or lost that factor
-without a step-up less than removal_days ago. If the policy has signed_step_ups, --step-up doesn't work. A key fob that
-was returned goes to its next owner once the former one no longer has it; an HOTP token then needs --codes.
+without a step-up less than removal_days ago. A key fob that was returned goes to its next owner once the former one no
+longer has it (strongroom credential remove --propose); an HOTP token then needs --codes.
 
 If the import is interrupted, run the same command again: a journal in ~/.local/state/strongroom records the progress. It
 belongs to the content of the file, the tenant and the cluster: don't import one file on two machines.

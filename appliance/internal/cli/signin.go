@@ -62,7 +62,7 @@ func newSignInBeginCommand(o *connection) *cobra.Command {
 		},
 		RunE: o.runRequest(func(q request) (any, error) { return q.BeginSignIn(q.ctx, q.args[0], r) }),
 	}
-	addFieldFlags(c, &r)
+	addFieldFlags(c, &r, "mark")
 	addFieldFlags(c, &newDevice, "id", "serial")
 	c.Flags().StringVar(&trusted, "device", "",
 		"File of the trusted device on which the user signs in: no code is needed")

@@ -21,6 +21,7 @@ const (
 	actUnlock         actName = "unlock"
 	actResume         actName = "resume"
 	actResumeAccount  actName = "resume-account"
+	actRemove         actName = "remove"
 )
 
 // act is something that staff do to an account, or ask officers for.
@@ -107,6 +108,10 @@ var acts = []act{
 		proposes:    &wire.Resets{Resume: true}, appliesTo: func(s situation) bool { return isSuspendedByHand(s.Account) },
 		AboutInvitation: "Its link works again too, and needs no password. If a thief may have it, first ask for a reset or a new invitation.",
 	},
+	{
+		// It is proposed on the command line. Officers can decide it here.
+		Name: actRemove, Title: "Remove a factor", appliesTo: func(situation) bool { return false },
+	},
 }
 
 func findAct(name actName) (act, bool) {
@@ -128,6 +133,8 @@ func nameOfProposal(q *wire.Resets) actName {
 		return actResume
 	case q.Resume:
 		return actResumeAccount
+	case q.Remove:
+		return actRemove
 	case q.Invite:
 		return actInvite
 	case q.PassHours != 0:
@@ -154,7 +161,8 @@ type caseFile struct {
 func (c caseFile) ObstacleToOfficers() string {
 	switch a := c.Account; {
 	case c.policy.Officers == nil:
-		return "Officers can do nothing here, because the tenant isn't managed."
+		return "Officers can do nothing here, because the tenant isn't managed. " +
+			"Operators can lift a suspension or remove a factor."
 	case !a.ErasedAt.IsZero():
 		return "Officers can do nothing for an account that was deleted."
 	case !a.Managed && a.ManagedFrom.After(c.Now):

@@ -35,7 +35,7 @@ const (
 	maxClockSkew = 10 * time.Minute
 )
 
-func hasHandover(q *wire.Resets) bool { return q != nil && !q.Unlock && !q.Resume }
+func hasHandover(q *wire.Resets) bool { return q != nil && !q.Unlock && !q.Resume && !q.Remove }
 
 // deriveStream returns bytes that only desks can compute. Links that are under way depend on them: never change it.
 func (d *Desk) deriveStream(purpose string, fields ...string) *sha3.SHAKE {

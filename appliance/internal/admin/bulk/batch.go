@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -156,5 +157,5 @@ func isRowError(err error) bool {
 		return true
 	}
 	p, is := errors.AsType[*client.Problem](err)
-	return is && (p.Named("not-found") || p.Named("invalid") || p.Named("had-factor"))
+	return is && slices.ContainsFunc([]string{"not-found", "invalid", "had-factor", "name-differs-by-case"}, p.Named)
 }

@@ -45,9 +45,6 @@ func (im *Import) Check(ctx context.Context, rows []*Row, policy *wire.Policy) e
 		case a.Protection.KeysOnly:
 			why = "its account takes only passkeys"
 		}
-		if why == "" && im.Proofs.StepUp != "" && policy != nil && policy.SignedStepUps {
-			why = signedStepUpsReason
-		}
 		switch {
 		case why != "":
 			Settle(rows, Refused, why)
@@ -150,9 +147,6 @@ func (r *Row) checkEnrolment(hasFactor bool, policy *wire.Policy) {
 	case !hasFactor:
 	case policy == nil:
 		r.Notes = append(r.Notes, "it is not its account's first factor, and so needs open_enrolment=true in the policy, which was not checked")
-	case !policy.OpenEnrolment && policy.SignedStepUps:
-		r.settle(Refused, "it is not its account's first factor, and so needs open_enrolment=true in the policy, "+
-			"or --invitations")
 	case !policy.OpenEnrolment:
 		r.settle(Refused, "it is not its account's first factor, and so needs open_enrolment=true in the policy, --step-up or --invitations")
 	}
@@ -160,7 +154,8 @@ func (r *Row) checkEnrolment(hasFactor bool, policy *wire.Policy) {
 
 func hasOrJustLostFactor(a *wire.Account) bool {
 	count, _ := countSeeds(a)
-	return a.HadFactor || count > 0 || a.Protection.Mode == wire.ProtectionTwoFactor || a.Protection.Mode == wire.ProtectionTwoStep ||
+	isClosed := a.HadFactor && !a.Invitable // an unmanaged account opens again after the wait
+	return isClosed || count > 0 || a.Protection.Mode == wire.ProtectionTwoFactor || a.Protection.Mode == wire.ProtectionTwoStep ||
 		a.RemovableAt.After(time.Now()) ||
 		slices.ContainsFunc(a.Credentials, func(c wire.Credential) bool {
 			return c.Kind == wire.KindPhone && c.State == "active" || c.Passkey != nil || c.CodesLeft != nil && *c.CodesLeft > 0

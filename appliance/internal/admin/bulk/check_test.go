@@ -149,24 +149,25 @@ func TestCheckBeside(t *testing.T) {
 	}
 }
 
-func TestImportExplainsThatItCannotSignAStepUp(t *testing.T) {
-	f := newFakeCluster(t)
-	f.reset("user0")
-	g := newRig(t, f)
-	im := &Import{Cluster: g.client, Timeout: time.Minute, Journal: open(t, g.path), Proofs: Proofs{StepUp: "abc"}}
-
-	for _, isSigned := range []bool{false, true} {
-		rows, err := Plan(records(1), &Mapping{}, im.Journal, f.time())
-		if err == nil {
-			err = im.Check(t.Context(), rows, &wire.Policy{SignedStepUps: isSigned})
+func TestCheckTakesAStepUpOrOpenEnrolmentForASecondFactor(t *testing.T) {
+	for name, c := range map[string]struct {
+		stepUp    string
+		policy    wire.Policy
+		isRefused bool
+	}{
+		"neither":        {isRefused: true},
+		"a step-up":      {stepUp: "mfzgk5dfon2gs3th.secret"},
+		"open enrolment": {policy: wire.Policy{OpenEnrolment: true}},
+	} {
+		rows, err := Plan(records(1), &Mapping{}, &Journal{}, time.Now())
+		if err != nil {
+			t.Fatal(err)
 		}
-		if got := Counts(rows)[Refused]; err != nil || (got == 1) != isSigned {
-			t.Errorf("signed_step_ups is %t: %d rows are refused, %v", isSigned, got, err)
-		}
-	}
 
-	refusal := &client.Problem{Type: "step-up", Detail: "the tenant's policy has signed_step_ups"}
-	if got := describeRefusal(refusal); got != signedStepUpsReason {
-		t.Errorf("the node's refusal reads %q", got)
+		im := &Import{Journal: &Journal{}, Proofs: Proofs{StepUp: c.stepUp}}
+		im.checkTokens(&wire.Account{HadFactor: true, Managed: true}, rows, &c.policy)
+		if isRefused := rows[0].Outcome == Refused; isRefused != c.isRefused {
+			t.Errorf("%s: the row is %q: %s", name, rows[0].Outcome, rows[0].Reason)
+		}
 	}
 }

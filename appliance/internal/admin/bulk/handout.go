@@ -16,13 +16,9 @@ import (
 // maxPresses is how far beyond the file's counter the codes of an HOTP token are searched for: 25 presses a day for ten years.
 const maxPresses = 100_000
 
-// signedStepUpsReason explains a refusal under signed_step_ups. An import has no session's key with which to sign.
-const signedStepUpsReason = "the policy has signed_step_ups, so --step-up doesn't work: for an account that needs " +
-	"its owner's proof, give --invitations, or set open_enrolment=true"
-
 // Proofs let a token into an account that takes a new factor only from its owner.
 type Proofs struct {
-	// StepUp is the id of a sign-in in which the owner has just proved a second factor.
+	// StepUp says that the owner has just proved a second factor: it is a permit, or a sign-in's id with its secret.
 	StepUp string
 	// Invitations are the tokens of invitations, by the stored name of their account. The one under the empty name applies to any account.
 	Invitations map[string]wire.Secret

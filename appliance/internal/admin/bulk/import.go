@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -87,7 +86,12 @@ func (im *Import) Run(ctx context.Context, rows []*Row) error {
 	return im.forEachAccount(ctx, rows, func(ctx context.Context, name string, rows []*Row) error {
 		hasPhones := slices.ContainsFunc(rows, func(r *Row) bool { return r.phones != nil })
 		if im.Create && (hasPhones || im.owners[name].CreateAccount != nil) { // otherwise, a token creates it itself
-			if err := im.createAccount(ctx, name); err != nil {
+			err := im.createAccount(ctx, name)
+			if wire.ProblemName(err) == "name-differs-by-case" {
+				Settle(rows, Refused, otherCaseReason)
+				return nil
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -268,6 +272,9 @@ func toWireAuthenticator(p otp.Params) wire.Authenticator {
 	}
 }
 
+const otherCaseReason = "its account is not created, because another one has this name in other case: " +
+	"use that spelling, or set case_sensitive_names in the policy"
+
 // describeRefusal puts a node's decision into words, without the request's id.
 func describeRefusal(p *client.Problem) string {
 	switch {
@@ -275,8 +282,8 @@ func describeRefusal(p *client.Problem) string {
 		return "its account does not exist"
 	case p.Named("limit"):
 		return "its account has as many devices and authenticators as it may have"
-	case p.Named("step-up") && strings.Contains(p.Detail, "signed_step_ups"):
-		return signedStepUpsReason
+	case p.Named("name-differs-by-case"):
+		return otherCaseReason
 	case p.Named("step-up"):
 		return "its account has a factor, or had one: give the --step-up of a sign-in that has just proved one, or --invitations"
 	case len(p.Errors) > 0:

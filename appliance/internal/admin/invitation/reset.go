@@ -20,11 +20,13 @@ import (
 // maxResets is how many accounts one command resets. A node keeps 16 proposals of an officer.
 const maxResets = 10 * machine.MaxResets
 
-// Reset says what officers propose for the accounts of a batch.
+// Reset says what officers propose for the accounts of a batch. In a tenant that isn't managed, operators propose Resume
+// and Remove.
 type Reset struct {
 	Tenant      string
 	Unlock      bool     // only end the locks, and invite nobody
 	Resume      bool     // only lift the suspensions of the accounts, or of the rows' credentials, and invite nobody
+	Remove      bool     // only remove the rows' credentials, and invite nobody
 	Invite      bool     // only invite, and end no credential
 	Credentials []string // ids of those that end; if neither this nor a row names any, all end
 	SupportCase wire.SupportCase
@@ -32,6 +34,8 @@ type Reset struct {
 	// desk, it leaves the proposal open.
 	Sign func(context.Context, *wire.Proposal) (*wire.Proposal, error)
 }
+
+func (r *Reset) issuesInvitations() bool { return !r.Unlock && !r.Resume && !r.Remove }
 
 // ProposeResets checks all accounts, opens proposals for them, has each signed, and delivers the new invitations.
 func (d *Delivery) ProposeResets(ctx context.Context, reset Reset) error {
@@ -56,11 +60,13 @@ func (d *Delivery) ProposeResets(ctx context.Context, reset Reset) error {
 		return err
 	}
 	for part := range slices.Chunk(resets, machine.MaxResets) {
-		act := machine.ResetAccounts{Tenant: reset.Tenant, Unlock: reset.Unlock, Resume: reset.Resume, Invite: reset.Invite}
+		act := machine.ResetAccounts{
+			Tenant: reset.Tenant, Unlock: reset.Unlock, Resume: reset.Resume, Remove: reset.Remove, Invite: reset.Invite,
+		}
 		var tokens []letter
 		for i := range part {
 			x := machine.AccountReset{Name: part[i].Account, Credentials: part[i].Credentials}
-			if token := strings.ToLower(rand.Text()); !reset.Unlock && !reset.Resume { // no node sees it before the owner uses it
+			if token := strings.ToLower(rand.Text()); reset.issuesInvitations() { // no node sees it before the owner uses it
 				x.Invitation = sha256.Sum256([]byte(token))
 				l := letter{printedToken: printedToken{Account: x.Name, Invitation: wire.NewSecret(token)}, recipient: letters[x.Name].recipient}
 				part[i].InvitationSHA256, tokens = x.Invitation[:], append(tokens, l)
@@ -68,8 +74,10 @@ func (d *Delivery) ProposeResets(ctx context.Context, reset Reset) error {
 			act.Accounts = append(act.Accounts, x)
 		}
 		var p *wire.Proposal
-		request := wire.Resets{Accounts: part, Unlock: reset.Unlock, Resume: reset.Resume, Invite: reset.Invite}
-		request.SupportCase = reset.SupportCase
+		request := wire.Resets{
+			Accounts: part, Unlock: reset.Unlock, Resume: reset.Resume, Remove: reset.Remove, Invite: reset.Invite,
+			SupportCase: reset.SupportCase,
+		}
 		if p, err = d.Cluster.ResetAccounts(ctx, request); err != nil {
 			break
 		}
@@ -120,6 +128,10 @@ func (d *Delivery) checkResets(ctx context.Context, reset Reset) (resets []wire.
 			return err
 		}
 		a, err := d.Cluster.GetAccount(ctx, name)
+		if wire.ProblemName(err) == "not-managed" && (reset.Resume || reset.Remove) {
+			rows[i], err = d.takeUnreadRow(d.Rows[i])
+			return err
+		}
 		if err != nil {
 			return err
 		}
@@ -155,7 +167,7 @@ func (d *Delivery) checkResets(ctx context.Context, reset Reset) (resets []wire.
 			d.Say("%+q isn't reset again: %s has its link. For a new reset, give --out a new file", row.Account, d.OutFile)
 		}
 		byAccount[row.Account] = letters[at]
-		if suspended[at] && !reset.Resume {
+		if suspended[at] && !reset.Resume && !reset.Remove {
 			d.Say("%+q is suspended, and stays so: afterwards run `strongroom account resume`", row.Account)
 		}
 		i := slices.IndexFunc(resets, func(r wire.Reset) bool { return r.Account == row.Account })
@@ -169,6 +181,21 @@ func (d *Delivery) checkResets(ctx context.Context, reset Reset) (resets []wire.
 		}
 	}
 	return resets, byAccount, nil
+}
+
+// takeUnreadRow returns the request for a row of a tenant that isn't managed. Operators can't read its accounts, so only
+// the node checks the row, when it opens the proposal.
+func (d *Delivery) takeUnreadRow(row bulk.Name) (wire.Reset, error) {
+	if d.DryRun {
+		return wire.Reset{}, term.WithExit(term.ExitUsage,
+			errors.New("operators can't read the accounts of a tenant that isn't managed, so there is no --dry-run"))
+	}
+
+	reset := wire.Reset{Account: row.Account}
+	if row.Credential != "" {
+		reset.Credentials = []string{row.Credential}
+	}
+	return reset, nil
 }
 
 // letterForReset keeps the reset of an earlier run, whatever has become of it. Otherwise, a run that only sends the missing mails would

@@ -70,11 +70,15 @@ func adviceForProblem(p *client.Problem) string {
 			"log set-retention --help`."
 	case p.Named("step-up") && strings.Contains(p.Detail, "signed_step_ups"):
 		return "" // the detail says what to do, and --step-up can't sign
-	case p.Named("step-up") && strings.Contains(p.Detail, "enforce_step_ups"):
+	case p.Named("step-up") && (strings.Contains(p.Detail, "--propose") || strings.Contains(p.Detail, "passkey_required")):
 		return "" // the detail says what to do
 	case p.Named("step-up"):
 		return "Run `strongroom sign-in begin ACCOUNT --purpose change`, finish that sign-in with a code, and give " +
-			"its id with --step-up. On a keys-only account, only the owner can do it, with a passkey."
+			"its id with --step-up, whole, as that command has printed it. " +
+			"On a keys-only account, only the owner can do it, with a passkey."
+	case p.Named("name-differs-by-case"):
+		return "`strongroom account list --login NAME` shows that account. " +
+			"A second one would let its user get around their second factor by typing their name differently."
 	case p.Named("not-approved"), p.Named("no-keys"), p.Named("invitation"), p.Named("no-officer"), strings.Contains(p.Title, "--tenant"):
 		return "" // says itself what to do
 	case p.Named("unknown-client"):
