@@ -97,6 +97,12 @@ func NoticeBody(n node.Notice) ([]byte, error) { return server.NoticeBody(n) }
 // Policy converts a policy to the form that the cluster stores.
 func Policy(w *wire.Policy) (*account.Policy, error) { return server.Policy(w) }
 
+// IsStepUpSetting reports whether a setting of a policy is one of the two that only release 1.11 needs.
+func IsStepUpSetting(name string) bool { return server.IsStepUpSetting(name) }
+
+// CheckStepUpSetting refuses the attempt to turn a safeguard of step-ups off. It takes any setting of a policy.
+func CheckStepUpSetting(name string, isOff bool) error { return server.CheckStepUpSetting(name, isOff) }
+
 // CheckPolicySize returns an error if a policy doesn't fit into a request.
 func CheckPolicySize(w *wire.Policy) error { return server.CheckPolicySize(w) }
 

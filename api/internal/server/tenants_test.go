@@ -17,7 +17,7 @@ import (
 // Every field of a policy is set here. A new one that the conversion forgets doesn't come back.
 func TestEveryFieldOfAPolicyComesBack(t *testing.T) {
 	want := wire.Policy{
-		CodeDomain: "example.com", NoCodes: []string{"tvOS", "watchOS"}, ExcludedClasses: []string{"child"},
+		SecondFactor: "required", CodeDomain: "example.com", NoCodes: []string{"tvOS", "watchOS"}, ExcludedClasses: []string{"child"},
 		MinimumVersions: map[string]string{"iOS": "9", "macOS": "", "watchOS": "2"},
 		RecoveryHours:   map[string]int{"phone_code": 1, "device": 2, "password": 3, "email": 4},
 		PasskeyRPID:     rpID, PasskeyOrigins: []string{origin}, OfficerOrigins: []string{deskOrigin},
@@ -46,6 +46,7 @@ func TestEveryFieldOfAPolicyComesBack(t *testing.T) {
 	}
 	want.RecoveryWaitDays, want.RecoveryFloorDays = 20, 6
 	want.OfficerApprovals = 1
+	want.CaseSensitiveNames = false // it excludes fold_names, and has a test of its own
 	_, name := r.tenant(t, wire.Policy{})
 	operator := r.client(t, "operator/test")
 	if _, err := operator.PutPolicy(t.Context(), name, want); err != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/policysetting"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 )
 
@@ -85,6 +86,9 @@ func (h *policyHistory) add(e *event, isInPeriod bool) {
 	default:
 		h.finishUpdate()
 		h.addClusterChange(e)
+		if parseRaisedLevel(e) >= account.LevelPermits {
+			h.Weakenings.endThoseOfStepUps(mark)
+		}
 	}
 }
 
@@ -175,7 +179,7 @@ func (h *policyHistory) finishUpdate() {
 		return
 	}
 
-	before, after := old.Resolve(), update.policy.Resolve()
+	before, after := update.addSecondFactor(old).Resolve(), update.policy.Resolve()
 	h.Weakenings.followAll(update.tenant, after, update.findEntry)
 	if old == nil {
 		h.Weakenings.add(uncompared)
@@ -202,6 +206,18 @@ func (u *policyUpdate) undoChanges() policysetting.Values {
 	old := maps.Clone(u.policy)
 	for _, c := range u.changes {
 		old[c.setting] = c.before
+	}
+	return old
+}
+
+// addSecondFactor returns the old policy with the second_factor that was in force. A policy from before that setting
+// lacks it, although its enrolment grace period has made it required.
+func (u *policyUpdate) addSecondFactor(old policysetting.Values) policysetting.Values {
+	for _, c := range u.changes {
+		if old != nil && c.setting == policysetting.SecondFactor {
+			old = maps.Clone(old)
+			old[c.setting] = c.before
+		}
 	}
 	return old
 }

@@ -54,10 +54,17 @@ func (r *reads) add(e *event) {
 // HasOldEntries reports whether a part of the period may be from before feature level 6.
 func (r *reads) HasOldEntries() bool { return !r.AreRecorded || r.Since != "" }
 
+// parseRaisedLevel returns the feature level to which an entry has raised the cluster, or else 0.
+func parseRaisedLevel(e *event) (level int) {
+	if e.Operation == "raise-level" && e.hasSucceeded() {
+		_, _ = fmt.Sscanf(e.Detail, "to %d,", &level) // it stays 0
+	}
+	return level
+}
+
 func (r *reads) detectRecording(e *event) {
 	if e.Operation == "raise-level" && e.hasSucceeded() {
-		var level int
-		if _, err := fmt.Sscanf(e.Detail, "to %d,", &level); err == nil && level >= levelOfReads {
+		if parseRaisedLevel(e) >= levelOfReads {
 			r.AreRecorded, r.Since = true, fmt.Sprintf("entry %d of %s", e.Index, formatTime(e.Time))
 		}
 		return

@@ -65,6 +65,16 @@ func (w *weakenings) loseTrack(tenant string, entry entryMark) {
 	w.visitStanding(tenant, func(x *weakening) { x.end = "Not known from entry " + entry.String() })
 }
 
+// endThoseOfStepUps takes the entry since which the two settings for step-ups decide nothing.
+func (w *weakenings) endThoseOfStepUps(entry entryMark) {
+	for i := range w.list {
+		x := &w.list[i]
+		if x.end == "" && (x.Key == "enforce_step_ups" || x.Key == "signed_step_ups") {
+			x.end = "Ended by entry " + entry.String() + ", since which step-ups are enforced for every tenant"
+		}
+	}
+}
+
 func (w *weakenings) visitStanding(tenant string, visit func(*weakening)) {
 	for i := range w.list {
 		if x := &w.list[i]; x.tenant == tenant && x.end == "" {

@@ -55,8 +55,8 @@ func newPolicySetCommand(o *connection) *cobra.Command {
 at once. An empty value is the default. Lists are comma-separated; in minimum_versions and recovery_hours, each entry is
 NAME:VALUE.
 
-A file names settings too, and the others stay as they are. With --replace, all others get their defaults. To see the
-difference first, add --dry-run.`,
+A file names settings too, and the others stay as they are. With --replace, all others except second_factor get
+their defaults. To see the difference first, add --dry-run.`,
 		Example: `  strongroom policy set acme browser_days=14 allow_recovery=true minimum_versions=iOS:9,macOS:10.11
   strongroom policy set acme --file acme.toml --dry-run`,
 		PreRunE: func(c *cobra.Command, args []string) error {
@@ -74,6 +74,7 @@ difference first, add --dry-run.`,
 				return nil, err
 			}
 			next := t.Policy
+			next.SecondFactor = "" // enrol_until changes it unless it is named
 			if replace {
 				next = wire.Policy{}
 			}
@@ -85,6 +86,7 @@ difference first, add --dry-run.`,
 			if err := applyPolicySettings(&next, q.args[1:]); err != nil {
 				return nil, err
 			}
+			next = policyfile.KeepUnnamed(t.Policy, next)
 			then, err := api.Policy(&next) // before any value is shown: it may be a secret that was given by mistake
 			if err != nil {
 				return nil, cmp.Or(findOfficerMistake(next.Officers), err)
@@ -99,7 +101,7 @@ difference first, add --dry-run.`,
 			for _, change := range changes {
 				o.Say("%s", change)
 			}
-			for _, warning := range policyfile.Warnings(next) {
+			for _, warning := range slices.Concat(policyfile.Warnings(next), policyfile.WarnOfChange(t.Policy, next)) {
 				o.Say("warning: %s", warning)
 			}
 			if len(changes) == 0 {
@@ -154,7 +156,9 @@ func policySettingsHelp() string {
 	settings := pflag.NewFlagSet("", pflag.ContinueOnError)
 	settings.SortFlags = false
 	for _, f := range listAPIFields(&wire.Policy{}) {
-		settings.Var(f, f.name, f.helpText())
+		if !api.IsStepUpSetting(f.name) {
+			settings.Var(f, f.name, f.helpText())
+		}
 	}
 	var b strings.Builder
 	for line := range strings.Lines(settings.FlagUsagesWrapped(124)) {
@@ -190,6 +194,9 @@ func applyPolicySettings(p *wire.Policy, settings []string) error {
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
+		}
+		if err := api.CheckStepUpSetting(name, f.value.IsZero()); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 )
@@ -42,6 +43,7 @@ func (o *connection) getTenantWithFailures(q request) (any, error) {
 	defer nodes.close()
 
 	if fromLeader, err := nodes.fetchTenantsFromLeader(q.ctx, tenant.Name); err == nil {
+		fromLeader[0].Policy = tenant.Policy
 		return fromLeader[0], nil
 	}
 	return tenant, nil
@@ -55,7 +57,12 @@ func (o *connection) getExistingTenant(q request, name string) (*wire.Tenant, er
 		return nil, err
 	}
 	if o.newTenant || len(known.Names) == 0 || slices.Contains(known.Names, name) {
-		return q.GetTenant(q.ctx, name)
+		tenant, err := q.GetTenant(q.ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		tenant.Policy = policyfile.WithoutIdleSettings(tenant.Policy)
+		return tenant, nil
 	}
 	advice := "`strongroom tenant list` shows all."
 	if like := config.Similar(name, slices.Values(known.Names)); like != "" {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 )
@@ -144,7 +145,7 @@ func (p *referencePage) writeTable(keyPrefix, owner string, table reflect.Value)
 		switch kind := field.Type.Kind(); {
 		case field.Anonymous:
 			p.writeTable(keyPrefix, name, value)
-		case key == "":
+		case key == "", api.IsStepUpSetting(key):
 		case kind == reflect.Struct && field.Type != reflect.TypeFor[time.Time](): // a node's table only groups its settings
 			p.writeTable(keyPrefix+key+".", name, value)
 		default:

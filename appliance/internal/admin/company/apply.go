@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/term"
 )
 
@@ -178,6 +179,7 @@ func (a *Apply) choosePolicy(ctx context.Context) (err error) {
 	if err := a.chooseWaiver(ctx, &policy); err != nil {
 		return err
 	}
+	policy = policyfile.KeepUnnamed(r.has.tenant.Policy, policy)
 	if err := checkPolicy(policy); err != nil {
 		return term.WithExit(term.ExitConfig, fmt.Errorf("%s: %w", r.document.Path, r.document.AddLine(err, "policy: ", "")))
 	}

@@ -104,7 +104,7 @@ func (p *plan) planPolicy(policy wire.Policy, has present) error {
 	}
 	policy.Officers = after.Officers // without comments
 	p.change.Policy, p.summary, p.doors = &policy, describePolicyChanges(has.tenant.Policy, policy), listOpenedDoors(has, policy)
-	p.warnings = append(p.warnings, describeWeakenings(before, after)...)
+	p.warnings = slices.Concat(p.warnings, describeWeakenings(before, after), policyfile.WarnOfChange(has.tenant.Policy, policy))
 	p.lines = slices.Concat(p.lines, []string{"part: set-policy", has.tenantLine()}, changes)
 	if len(after.Officers) == 1 && !slices.Equal(before.Officers, after.Officers) {
 		p.warn("a single officer can take over any account; name at least three")

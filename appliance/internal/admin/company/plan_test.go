@@ -76,6 +76,7 @@ func TestPlanNamesEachDoorThatOneOperatorCanClose(t *testing.T) {
 			value.SetBool(true)
 		}
 	}
+	want.policy.CaseSensitiveNames = false // it excludes fold_names
 	for key, field := range fields {
 		has.tenant.Policy = want.policy
 		switch value := reflect.ValueOf(&has.tenant.Policy).Elem().FieldByIndex(field.Index); {

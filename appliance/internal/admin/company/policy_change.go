@@ -5,6 +5,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/policysetting"
+	"strongroom.internal/cluster/account"
 )
 
 // policyChange tells where a new policy may let somebody in whom the old one refuses. In doubt, it may.
@@ -44,7 +45,8 @@ func (c policyChange) mayOpenBySettings() bool {
 	old, next := encodeWire(c.old), encodeWire(c.next)
 	for key := range mergeTables(old, next) {
 		setting, _ := policysetting.Find(key)
-		if formatValue(old[key]) != formatValue(next[key]) && setting.MayOpenEverything(next[key] == true) {
+		isOn := next[key] == true || next[key] == account.SecondFactorRequired
+		if formatValue(old[key]) != formatValue(next[key]) && setting.MayOpenEverything(isOn) {
 			return true
 		}
 	}

@@ -41,8 +41,10 @@ type testCluster struct {
 	operators map[string]Operator
 }
 
-func startCluster(t *testing.T) *testCluster {
-	c := &testCluster{t: t, node: nodetest.New(t), operators: map[string]Operator{}}
+func startCluster(t *testing.T) *testCluster { return startClusterOn(t, nodetest.New(t)) }
+
+func startClusterOn(t *testing.T, n *nodetest.Node) *testCluster {
+	c := &testCluster{t: t, node: n, operators: map[string]Operator{}}
 	c.serveAPI()
 
 	folder := t.TempDir()

@@ -62,8 +62,13 @@ var (
 // startSite applies a file, and gives everybody a token. The text is added to the configuration of slapd.
 func startSite(t *testing.T, first companyFile, slapdConfig string) *site {
 	t.Parallel()
+	return startSiteOn(startCluster(t), first, slapdConfig)
+}
+
+func startSiteOn(cluster *testCluster, first companyFile, slapdConfig string) *site {
+	t := cluster.t
 	s := &site{
-		testCluster: startCluster(t), dir: t.TempDir(), hostnames: map[server]string{}, units: map[string]*unit{},
+		testCluster: cluster, dir: t.TempDir(), hostnames: map[server]string{}, units: map[string]*unit{},
 	}
 	s.hasFailed = map[string]bool{}
 	s.directory = rig.StartOpenLDAP(t, slapdConfig)

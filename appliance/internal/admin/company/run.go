@@ -8,6 +8,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 )
@@ -150,6 +151,7 @@ func (r *run) readTenant(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	tenant.Policy = policyfile.WithoutIdleSettings(tenant.Policy)
 	r.has = present{trustDomain: r.cluster.TrustDomain, tenant: tenant}
 	return r.readClients(ctx)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 )
@@ -49,6 +50,7 @@ func Decode[T wire.Policy | wire.Rule](report config.Report, values config.Table
 			report.Addf("%s: must be %s", key, describeType(field.Type))
 			continue
 		}
+		report.Add(api.CheckStepUpSetting(key, target.IsZero()))
 		report.Table(key).Add(checkLimits(reflect.Indirect(target), field.Tag))
 	}
 }

@@ -1,5 +1,8 @@
 package policysetting
 
+// SecondFactor is the name of a setting that counts as a switch: it is on if it is required, and off if it is optional.
+const SecondFactor = "second_factor"
+
 // tenantSettings has a row for each field of wire.Policy. The row of a table, such as groups, applies to each entry.
 var tenantSettings = []Setting{
 	// Seeds and enrolment
@@ -24,6 +27,7 @@ var tenantSettings = []Setting{
 		Name: "step_up_minutes", Weaker: IfHigher, Default: 10, IsWeakerIfAbsent: true,
 		Risk: "an older sign-in is enough to change factors. By default, unprotected accounts need none for phones",
 	},
+	// These two can't be turned off any more, but a log can be from before that.
 	{
 		Name: "signed_step_ups", Weaker: IfOff,
 		Risk: "any client can use a person's recent sign-in to add a factor to their account",
@@ -34,6 +38,7 @@ var tenantSettings = []Setting{
 	},
 
 	// Sign-ins
+	{Name: SecondFactor, Weaker: IfOff, Risk: "users who have never had a second factor sign in with their password alone"},
 	{Name: "allow_app_passwords", Weaker: IfOn, Risk: "an app password opens its service without a second factor"},
 	{
 		Name: "max_app_passwords", Weaker: IfHigher, Default: 25, Access: OpensNothing,
@@ -49,6 +54,10 @@ var tenantSettings = []Setting{
 	{
 		Name: "fold_names", Weaker: IfChanged, IsSetup: true,
 		Risk: "it decides whether names such as Ann and ann are one account, so a name may lead to another account",
+	},
+	{
+		Name: "case_sensitive_names", Weaker: IfOn,
+		Risk: "if a front-end passes on a name as it was typed, ANN isn't asked for the second factor of ann",
 	},
 
 	// Devices

@@ -114,6 +114,7 @@ func TestOneOperatorCanWithdrawEachPermission(t *testing.T) {
 	const locksOut = "withdrawing it can lock users out"
 	reasons := map[string]string{
 		"passkey_origins":       locksOut,
+		"case_sensitive_names":  locksOut,
 		"groups_may_be_empty":   locksOut,
 		"rules.before":          locksOut,
 		"rules.report_only":     locksOut,

@@ -68,6 +68,9 @@ type Effective map[string]string
 func (v Values) Resolve() Effective {
 	e := Effective(maps.Clone(v))
 	maps.DeleteFunc(e, func(_, value string) bool { return value == "false" || value == Absent })
+	if e[SecondFactor] == `"optional"` {
+		delete(e, SecondFactor)
+	}
 
 	e.splitPlatforms()
 	e.resolveRules()

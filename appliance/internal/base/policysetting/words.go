@@ -15,6 +15,8 @@ func (s Setting) DescribeValue(value string) string {
 	switch {
 	case value == "true":
 		return "on"
+	case value == "" && s.Name == SecondFactor:
+		return "optional"
 	case value == "" && isSwitch:
 		return "off"
 	case value == "" && s.IsAllIfAbsent:

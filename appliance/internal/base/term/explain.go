@@ -68,8 +68,6 @@ func adviceForProblem(p *client.Problem) string {
 	case p.Named("policy"):
 		return "An operator can change the policy: see `strongroom policy set --help`, and for the log `strongroom " +
 			"log set-retention --help`."
-	case p.Named("step-up") && strings.Contains(p.Detail, "signed_step_ups"):
-		return "" // the detail says what to do, and --step-up can't sign
 	case p.Named("step-up") && (strings.Contains(p.Detail, "--propose") || strings.Contains(p.Detail, "passkey_required")):
 		return "" // the detail says what to do
 	case p.Named("step-up"):

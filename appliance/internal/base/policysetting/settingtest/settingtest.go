@@ -59,6 +59,7 @@ func listSamples(t testing.TB, now time.Time) map[string]sample {
 		"no_codes":            growing("watchos"),
 		"minimum_versions":    {less: "9.3", more: "10", key: "minimum_versions.ios"},
 		"recovery_hours":      {more: 24, key: "recovery_hours.email"},
+		"second_factor":       {less: "optional", more: "required"},
 		"managed":             {less: true},
 		"fold_names":          {less: true},
 		"code_domain":         {less: "acme.example", more: "other.example"},
@@ -144,7 +145,7 @@ func deriveSample(t testing.TB, setting policysetting.Setting) sample {
 func makePolicy(t testing.TB, key string, value any) (policy wire.Policy) {
 	rules := object{"closed": denying(), "open": admitting()}
 	fields := object{
-		"managed": true, "fold_names": true,
+		"managed": true, "fold_names": key != "case_sensitive_names",
 		"officers":      []string{newOfficer(t, "olga"), newOfficer(t, "otto"), newOfficer(t, "omar")},
 		"passkey_rp_id": "login.acme.example", "passkey_origins": []string{"https://login.acme.example"},
 		"groups": object{"staff": firstGroup, "guests": secondGroup}, "rules": []any{rules["closed"], rules["open"]},
