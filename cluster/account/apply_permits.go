@@ -14,7 +14,7 @@ func (d *Decision) updateStanding(prev *State, cmd *Command) {
 	case isDone && isTwoStepEnded:
 		next.forgetFactors()
 		next.endFinishedProofs("") // otherwise, permits from before the first factor would count again
-	case prev.hasFactorOrRemovalWait(next.Time) || next.hasFactor():
+	case prev.hasFactorOrRemovalWait(next.Time) || prev.remembersFactor() || next.hasFactor():
 		next.Standing.HadFactor = true
 	}
 
