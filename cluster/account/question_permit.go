@@ -87,7 +87,7 @@ func (c *Command) NextPermit() (next Permit, ok bool) {
 }
 
 // isRefusedForPermit reports whether the command's permit has ended, or is too old to add a first factor. Otherwise,
-// whoever steals a session that began with the password alone could take the account.
+// whoever steals an old session of an account without a factor could take the account.
 func (s *State) isRefusedForPermit(policy Policy, cmd *Command) bool {
 	if policy.Level < LevelPermits || cmd.Permit == nil || !cmd.needsValidPermit() {
 		return false
@@ -96,5 +96,6 @@ func (s *State) isRefusedForPermit(policy Policy, cmd *Command) bool {
 	permit, now := *cmd.Permit, committedTime(s, cmd)
 	age := now - permit.Issued
 	isFresh := age < FirstFactorWithin && age >= -MaxLag
-	return !s.IsPermitValid(policy, permit, now) || (permit.IsPasswordOnly() && cmd.addsWayIn() && !isFresh)
+	addsFirst := cmd.addsWayIn() && (permit.IsPasswordOnly() || !s.orEmpty().hasFactor())
+	return !s.IsPermitValid(policy, permit, now) || (addsFirst && !isFresh)
 }
