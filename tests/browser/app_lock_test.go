@@ -129,7 +129,7 @@ func demandLockAfterwards(t *testing.T, p *appPortal) {
 		t.Errorf("after the lock was added, the code is %s", answer.Outcome)
 	}
 
-	bob.Remove(0, listDevices(bob)[0].ID)
+	bob.RemoveByOperators(listDevices(bob)[0].ID)
 	phone.seeScreen("removed", "This device was removed")
 	phone.tap("#again")
 	phone.see("main", "Make this a trusted device")

@@ -195,7 +195,7 @@ func followSuspensionAndLoss(phone appBrowser, ann rig.Person) {
 	}
 	suspend(wire.AccountSuspension{Suspended: true, Credential: id})
 	phone.seeScreen("suspended", "This device is suspended")
-	suspend(wire.AccountSuspension{Credential: id})
+	ann.ResumeByOperators(id)
 	phone.see("main", "No requests")
 	suspend(wire.AccountSuspension{Suspended: true})
 	phone.seeScreen("account-suspended", "Your account is suspended")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/audit"
 	firmwaresim "strongroom.internal/firmware-sim"
@@ -95,15 +96,16 @@ func TestEveryActHasAnEntry(t *testing.T) {
 		rig.Check(t, err)
 	}
 	refused(t, alice.At(2).WithdrawRecovery(ctx, alice.Account, recovery.ID))
-	act("grant-password-reset done "+id+" "+reset.ID, "make-grant done pepper "+reset.ID,
+	act("grant-password-reset done "+id+" "+rig.ListedID(reset), "make-grant done pepper "+rig.ListedID(reset),
 		"redeem-password-reset wrong pepper *", "redeem-password-reset done pepper *",
 		"start-recovery done - "+recovery.ID, "give-recovery-evidence done - "+recovery.ID,
 		"cancel-recovery done "+id+" "+recovery.ID, "withdraw-recovery ended - "+recovery.ID)
 	for _, q := range []wire.PasswordChange{{Device: id}, {Security: true, Device: id}} {
-		_, err = alice.At(2).ChangePassword(ctx, alice.Account, q)
+		_, err = alice.At(2).ChangePassword(alice.Proved(phone).Context(), alice.Account, q)
 		rig.Check(t, err)
 	}
-	if a, err := alice.At(1).DeleteAccount(ctx, alice.Account); err != nil || a.Outcome != wire.TooSoon {
+	if a, err := alice.At(1).DeleteAccount(client.WithoutOwner(ctx), alice.Account); err != nil ||
+		a.Outcome != wire.TooSoon {
 		t.Errorf("deleting an account without its owner: %+v, %v", a, err)
 	}
 	proved := alice.Proved(phone)

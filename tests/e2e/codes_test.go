@@ -227,7 +227,7 @@ func TestGuessesAreCountedExactly(t *testing.T) {
 func TestAllChannelsShareOneBudgetOfGuesses(t *testing.T) {
 	alice := tenant(t).Person()
 	phone := alice.Device()
-	mail := alice.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
+	mail := alice.Proved(phone).Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
 	x := alice.Begin(0, rig.NewMac)
 	code := phone.Allowed(0, x)
 	heard := 0
@@ -289,7 +289,7 @@ func TestCodesOfTheDevicesSettings(t *testing.T) {
 	if v := bob.Enter(2, behind.Code(-1)); v.Outcome != wire.Accepted {
 		t.Errorf("a code of the step before: %+v", v)
 	}
-	alice.Remove(1, ahead.ID)
+	alice.RemoveByOperators(ahead.ID)
 	for node := range 3 {
 		if v := alice.Enter(node, ahead.Code(3)); v.Outcome != wire.Wrong {
 			t.Errorf("node %d: the code of a removed device: %+v", node, v)

@@ -51,7 +51,7 @@ func TestNotMeAlertsTheFrontend(t *testing.T) {
 		t.Fatalf("denied: %+v", a)
 	}
 	alert := alice.Told(wire.NoticeSignInNotMe)
-	if alert.SignIn != x.ID || alert.Reason != device.NotMe || alert.Credential != tablet.ID || alert.Place == nil ||
+	if alert.SignIn != rig.ListedID(x) || alert.Reason != device.NotMe || alert.Credential != tablet.ID || alert.Place == nil ||
 		!slices.Equal(alert.Devices, []string{phone.ID, tablet.ID}) {
 		t.Errorf("the alert is %+v", alert)
 	}
@@ -62,12 +62,12 @@ func TestNotMeAlertsTheFrontend(t *testing.T) {
 	if a := alice.Decide(0, x, phone.Deny(x, device.NotMe)); a.SignIn.Reason != device.NotMe {
 		t.Errorf("a reason that follows: %+v", a)
 	}
-	alice.ToldOf(func(n wire.Notice) bool { return n.Type == wire.NoticeSignInNotMe && n.Data.SignIn == x.ID })
+	alice.ToldOf(func(n wire.Notice) bool { return n.Type == wire.NoticeSignInNotMe && n.Data.SignIn == rig.ListedID(x) })
 	for node := range 3 {
 		x := alice.Begin(node, rig.NewMac)
 		told := alice.ToldOf(func(n wire.Notice) bool {
 			return n.Type == wire.NoticeSignInBegun &&
-				n.Data.SignIn == x.ID
+				n.Data.SignIn == rig.ListedID(x)
 		})
 		if len(told.Devices) != 0 {
 			t.Errorf("after three denials the devices are asked again: %+v", told)
@@ -83,7 +83,7 @@ func TestOnlyADeviceDecides(t *testing.T) {
 	own := alice.Begin(0, wire.NewSignIn{Device: &wire.Device{ID: phone.ID}})
 	forged, turned, gone := forger.Allow(x), phone.Deny(x, ""), removed.Allow(x)
 	forged.Signed.By, turned.Decision = phone.ID, wire.Allow
-	alice.Remove(1, removed.ID)
+	alice.Proved(phone).Remove(1, removed.ID)
 	for i, c := range []struct {
 		what, want string
 		at         *wire.SignIn

@@ -113,9 +113,8 @@ func TestNobodyGetsInByAnotherDoor(t *testing.T) {
 	}
 	waiting("every call")
 	after := alice.Read(2)
-	if n := len(after.Credentials); n != len(before.Credentials)+1 || after.Protection.Mode != before.Protection.Mode {
-		t.Errorf("the account had %+v, and has %+v", before,
-			after) // the front-end's own app password, and nothing else
+	if n := len(after.Credentials); n != len(before.Credentials) || after.Protection.Mode != before.Protection.Mode {
+		t.Errorf("the account had %+v, and has %+v", before, after)
 	}
 	if v := alice.Enter(0, code, open); v.Outcome != wire.Accepted {
 		t.Errorf("the sign-in was disturbed: %+v", v)

@@ -94,6 +94,10 @@ func TestAWrongPasswordGetsNobodyInAndCostsNothing(t *testing.T) {
 	x := tenant(t)
 	directory := rig.StartDirectory(t, "ann", "ben")
 	ann, ben := x.Named("ann"), x.Named("ben")
+	leaver, appPasswords := x.Named("leaver"), map[string]string{}
+	for _, p := range []rig.Person{ben, leaver} {
+		appPasswords[p.Account] = p.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}}).Issued.Password.Reveal()
+	}
 	annsCode, bensCode := rig.Oathtool(t, ann.Import(), "--totp"), rig.Oathtool(t, ben.Import(), "--totp")
 	const groups = `
 class = "staff"
@@ -126,9 +130,8 @@ groups = [{ dn = "cn=sales,dc=acme,dc=example", class = "sales", restricts = fal
 		t.Errorf("the same again: %s", again)
 	}
 
-	for p, want := range map[rig.Person]string{ben: accept, x.Named("leaver"): reject} {
-		password := p.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}}).Issued.Password.Reveal()
-		contains(t, "the app password of "+p.Account, oneField.Send("auth", login(p.Account, password), signed), want)
+	for name, want := range map[string]string{ben.Account: accept, leaver.Account: reject} {
+		contains(t, "the app password of "+name, oneField.Send("auth", login(name, appPasswords[name]), signed), want)
 	}
 
 	directory.Stop()
@@ -178,8 +181,8 @@ lower_case = true`)
 func TestTheProgramForPAMServesMailAndSaysWhetherWaitingHelps(t *testing.T) {
 	x := tenant(t)
 	ann := x.Person()
-	code := rig.Oathtool(t, ann.Import(), "--totp")
 	password := ann.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{Service: "imap", Network: "192.0.2.0/24"}}).Issued.Password.Reveal()
+	code := rig.Oathtool(t, ann.Import(), "--totp")
 	for _, c := range []struct{ typed, flags, want string }{
 		{password, "--accepts app_password --service imap --address 192.0.2.7", "code?\naccepted\n"},
 		{password, "--accepts app_password --service sudo --address 192.0.2.7", "code?\nrefused\n"},

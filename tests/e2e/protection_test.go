@@ -255,7 +255,12 @@ func TestPhones(t *testing.T) {
 	}
 	mine := alice.Phone("+14155550141")
 	hers, code := alice.NewPhone("+14155550142", wire.ChannelVoice)
-	if got := problem(alice.At(1).RemoveCredential(ctx, alice.Account, mine, wire.Removal{})); got != "last-phone" {
+	stepUp := alice.Begin(0, wire.NewSignIn{Purpose: wire.PurposeChange})
+	stepUpCode, _ := alice.Send(0, wire.CodeRequest{SignIn: stepUp.ID, Phone: mine})
+	alice.Enter(0, stepUpCode, stepUp)
+	proved := alice.StepUp(stepUp.ID)
+	if got := problem(alice.At(1).RemoveCredential(proved.Context(), alice.Account, mine,
+		wire.Removal{})); got != "last-factor" {
 		t.Errorf("removing the only confirmed one: %q", got)
 	}
 	for _, c := range []struct{ code, want string }{{rig.Other(code), wire.Wrong}, {code, wire.Done}} {
@@ -273,7 +278,7 @@ func TestPhones(t *testing.T) {
 	}
 	x := alice.Begin(0, rig.NewMac)
 	underWay, _ := alice.Send(1, wire.CodeRequest{SignIn: x.ID, Phone: mine})
-	alice.Remove(1, mine)
+	proved.Remove(1, mine)
 	for node := range 3 {
 		if v := alice.Enter(node, underWay, x); v.Outcome != wire.Wrong {
 			t.Errorf("node %d: the code of a removed phone: %+v", node, v)

@@ -144,7 +144,7 @@ func TestAPasswordIsResetFromATrustedDevice(t *testing.T) {
 		return alice.Begin(0, wire.NewSignIn{Purpose: wire.PurposePasswordReset, Device: &wire.Device{ID: own}})
 	}
 	x, plain := begin(phone.ID), alice.Begin(0, rig.NewMac)
-	told := alice.ToldOf(func(n wire.Notice) bool { return n.Data.SignIn == x.ID })
+	told := alice.ToldOf(func(n wire.Notice) bool { return n.Data.SignIn == rig.ListedID(x) })
 	if told.Purpose != wire.PurposePasswordReset || !slices.Equal(told.Devices, []string{tablet.ID}) {
 		t.Errorf("the other device is told %+v", told)
 	}

@@ -45,9 +45,9 @@ var fixtureRules = []wire.Rule{
 func enrolLevel6(t *testing.T, x *rig.Tenant) *keptLevel6 {
 	t.Helper()
 	earlier := x.Person()
+	password := earlier.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
 	earlier.Device()
 	addEarlierSeed(earlier)
-	password := earlier.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
 	k := &keptLevel6{Earlier: earlier.Account, EarlierPassword: password.Reveal()}
 	k.rotateAllKeys(t, x.Rack)
 	holder := x.Person()

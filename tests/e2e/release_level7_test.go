@@ -228,8 +228,8 @@ func (o *oldCluster) checkDependants() {
 		delete(want, id)
 	}
 
-	_, err := o.web.RemoveCredential(o.ctx, k.Owner, k.Factor, wire.Removal{})
-	rig.Check(o.t, err)
+	removal := wire.Resets{Accounts: []wire.Reset{{Account: k.Owner, Credentials: []string{k.Factor}}}, Remove: true}
+	rig.Check(o.t, o.rack.Approved(o.ctx)(o.rack.Operator.ResetAccounts(client.WithTenant(o.ctx, o.Tenant), removal)))
 	if diff := cmp.Diff(want, listLastUses(o.readAccount(k.Owner))); diff != "" {
 		o.t.Errorf("the credentials after a device was removed (-want +got):\n%s", diff)
 	}
@@ -266,7 +266,7 @@ func (o *oldCluster) checkAwaitedToken() {
 	}
 }
 
-// checkStepUps wants an unsigned step-up to be refused. The signed one that has outlived its factor must count until
+// checkStepUps wants a step-up without its secret to be refused. The signed one that has outlived its factor must count until
 // the policy is tightened.
 func (o *oldCluster) checkStepUps() {
 	k := o.Level7
@@ -280,8 +280,8 @@ func (o *oldCluster) checkStepUps() {
 	rig.Check(o.t, err)
 	code := wire.Verification{SignIn: unsigned.ID, Code: secret(hotpCode(o.t, earlierSeed, 1))}
 	o.verify("the code of a step-up", k.SessionHolder, code, wire.Accepted)
-	if err := addApp(k.SessionHolder, unsigned.ID); !strings.Contains(fmt.Sprint(err), "signed_step_ups") {
-		o.t.Errorf("an unsigned step-up: %v, want a refusal that names signed_step_ups", err)
+	if err := addApp(k.SessionHolder, rig.ListedID(unsigned)); problem(err) != "step-up" {
+		o.t.Errorf("a step-up without its secret: %v, want a refusal", err)
 	}
 
 	if err := addApp(k.Replacer, k.StepUp); err != nil {

@@ -93,8 +93,7 @@ func (k *keptLevel8) reportLoss(t *testing.T, p rig.Person) {
 
 func (k *keptLevel8) disableUser(t *testing.T, p rig.Person) {
 	t.Helper()
-	p.Device()
-	p.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}})
+	p.Proved(p.Device()).Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}})
 
 	_, err := p.At(0).ReportDirectory(t.Context(), p.Account, wire.DirectoryReport{Disabled: true})
 	rig.Check(t, err)

@@ -84,6 +84,7 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 // enrolBasicCredentials gives two accounts the credentials that every release has, and uses a code.
 func enrolBasicCredentials(t *testing.T, p, older rig.Person) kept {
 	t.Helper()
+	password := p.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
 	phone := p.Device()
 	p.Phone(phoneNumber)
 	key, err := phone.Key.MarshalPrivate()
@@ -92,7 +93,7 @@ func enrolBasicCredentials(t *testing.T, p, older rig.Person) kept {
 		Tenant: p.Name, Account: p.Account, TwoStep: older.Account, Device: phone.Seed.Reveal(),
 		DeviceID: phone.ID, DeviceKey: key,
 		Authenticator: "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", TOTP: p.Import(),
-		Password: p.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password.Reveal(),
+		Password: password.Reveal(),
 	}
 	uri := "otpauth://hotp/test:" + p.Account + "?issuer=test&counter=0&secret=" + k.Authenticator
 	p.Add(0, wire.NewCredential{Authenticator: &wire.Authenticator{URI: secret(uri)}})

@@ -24,7 +24,7 @@ func TestTheCodeFromThePhoneSignsInOnANewComputer(t *testing.T) {
 		t.Fatalf("begun: %+v", x)
 	}
 	told := alice.Told(wire.NoticeSignInBegun)
-	if !slices.Equal(told.Devices, []string{phone.ID}) || told.SignIn != x.ID || !bytes.Equal(told.Nonce, x.Nonce) {
+	if !slices.Equal(told.Devices, []string{phone.ID}) || told.SignIn != rig.ListedID(x) || !bytes.Equal(told.Nonce, x.Nonce) {
 		t.Fatalf("the phone is told %+v", told)
 	}
 	zurich := wire.Place{

@@ -14,14 +14,15 @@ func TestASuspensionCountsOnAllNodesWithTheNextRequest(t *testing.T) {
 	alice := x.Person()
 	phone := alice.Device()
 	b := trustBrowser(t, alice, phone)
-	mail, err := x.At(0).AddCredential(t.Context(), alice.Account, wire.NewCredential{AppPassword: &wire.AppPassword{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	mail := alice.Proved(phone).Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}})
 	for asked, credential := range []string{"", mail.Issued.Credential, ""} {
 		for _, want := range []string{wire.Wrong, wire.Accepted} {
 			change := wire.AccountSuspension{Suspended: want == wire.Wrong, Credential: credential}
-			if _, err := x.At(asked).PutSuspension(t.Context(), alice.Account, change); err != nil {
+			ctx := t.Context()
+			if credential != "" && !change.Suspended {
+				ctx = alice.Proved(phone).Context()
+			}
+			if _, err := x.At(asked).PutSuspension(ctx, alice.Account, change); err != nil {
 				t.Fatal(err)
 			}
 			for i := range 3 {

@@ -160,7 +160,7 @@ func TestADeviceIsTrustedUntil(t *testing.T) {
 			return problemOf(alice.At(0).RemoveCredential(ctx, alice.Account, id, wire.Removal{Reason: "signed_out"}))
 		},
 		"removed": func(id string) error {
-			return problemOf(alice.At(1).RemoveCredential(ctx, alice.Account, id, wire.Removal{}))
+			return problemOf(alice.At(1).RemoveCredential(alice.Proved(phone).Context(), alice.Account, id, wire.Removal{}))
 		},
 		"lost": func(id string) error { return change(alice, 2, id, wire.CredentialChange{State: wire.StateLost}) },
 		"erased": func(id string) error {
@@ -212,16 +212,16 @@ func TestThePasswordWasChanged(t *testing.T) {
 	alice := tenant(t).Person()
 	phone, mac := alice.Device(), alice.Device()
 	b := trustBrowser(t, alice, phone)
-	mail := alice.Add(1, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
+	mail := alice.Proved(phone).Add(1, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
 	x := alice.Begin(0, rig.NewMac)
 	code := phone.Allowed(1, x)
-	changed := func(q wire.PasswordChange) {
+	changed := func(by rig.Person, q wire.PasswordChange) {
 		t.Helper()
-		if a, err := alice.At(2).ChangePassword(t.Context(), alice.Account, q); err != nil || a.Outcome != wire.Done {
+		if a, err := alice.At(2).ChangePassword(by.Context(), alice.Account, q); err != nil || a.Outcome != wire.Done {
 			t.Fatalf("changed: %+v, %v", a, err)
 		}
 	}
-	changed(wire.PasswordChange{})
+	changed(alice, wire.PasswordChange{})
 	if v := alice.Verify(0, wire.Verification{AppPassword: mail}); v.Outcome != wire.Wrong {
 		t.Errorf("an app password: %+v", v)
 	}
@@ -231,7 +231,7 @@ func TestThePasswordWasChanged(t *testing.T) {
 	if !b.opens(alice, 1) {
 		t.Error("the browser's trust went with them")
 	}
-	changed(wire.PasswordChange{Security: true, Device: mac.ID})
+	changed(alice.Proved(mac), wire.PasswordChange{Security: true, Device: mac.ID})
 	b.untrusted(t, alice, "changed for security")
 	for d, want := range map[rig.Device]string{phone: wire.Wrong, mac: wire.Accepted} {
 		if v := alice.Verify(2, wire.Verification{Signed: d.Present()}); v.Outcome != want {
@@ -288,6 +288,7 @@ func TestAddingNeedsASecondFactor(t *testing.T) {
 func TestAppPasswords(t *testing.T) {
 	alice := tenant(t).Person()
 	phone := alice.Device()
+	alice = alice.Proved(phone)
 	limits := &wire.AppPassword{Service: "imap", Network: "192.0.2.0/24"}
 	made := alice.Keyed("mail").Add(0, wire.NewCredential{Name: "Mail", AppPassword: limits})
 	mail, calendar := made.Issued, alice.Add(1,

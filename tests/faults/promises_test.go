@@ -135,7 +135,8 @@ var promises = map[string]promise{
 	},
 	"a password changed for security ends all trust but that of the device at hand": func(p rig.Person) func(int) any {
 		phone, mac := p.Device(), p.Device()
-		_, err := p.At(0).ChangePassword(p.Context(), p.Account, wire.PasswordChange{Security: true, Device: mac.ID})
+		_, err := p.At(0).ChangePassword(p.Proved(mac).Context(), p.Account,
+			wire.PasswordChange{Security: true, Device: mac.ID})
 		rig.Check(p.T(), err)
 		return func(node int) any {
 			return either(wrong(p.Verify(node, wire.Verification{Signed: phone.Present()}), wire.Wrong),
@@ -334,7 +335,7 @@ func TestAPulledTokenIsNoticedAndHeals(t *testing.T) {
 	r := rig.Power(t)
 	alice := r.Tenant(t).Person()
 	phone := alice.Device()
-	mail := alice.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
+	mail := alice.Proved(phone).Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password
 	leader := r.Leader(t)
 	for i, node := range []int{(leader + 1) % 3, leader} {
 		alice.Verify(node, wire.Verification{AppPassword: mail}) // a connection is open: the key for a new one is in the token

@@ -18,8 +18,7 @@ func TestPasswordChangeAfterARestoreIsRoutineOnlyIfTheOldPasswordWasSeen(t *test
 	tenant := r.Tenant(t)
 	seen, undated, unseen := tenant.Person(), tenant.Person(), tenant.Person()
 	for _, p := range []rig.Person{seen, undated, unseen} {
-		p.Device()
-		p.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}})
+		p.Proved(p.Device()).Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}})
 	}
 	r.run("backup make DIR/backup")
 	r.restoreBackup()

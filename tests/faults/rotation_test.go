@@ -171,7 +171,7 @@ func testRestoreOfStage(t *testing.T, stage string) {
 	x, node, file, ctx := r.Tenant(t), r.Chassis[0], t.TempDir()+"/backup", rig.Deadline(t, 6*rig.Patience)
 	alice := x.Person()
 	phone := alice.Device()
-	password := alice.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}}).Issued.Password
+	password := alice.Proved(phone).Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}}).Issued.Password
 	reach := func(reached string, step error) {
 		t.Helper()
 		if rig.Check(t, step); reached == stage {

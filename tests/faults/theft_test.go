@@ -128,7 +128,7 @@ func testTheft(t *testing.T, r *rig.Rack) {
 	awaitTrouble(t, r, "3 of its credentials were on the stolen node", true)
 	newPhone := alice.Device()
 	checkOwnersAreAskedToReplace(t, x, alice, phone)
-	alice.Remove(0, phone.ID)
+	alice.Proved(newPhone).Remove(0, phone.ID)
 	awaitTrouble(t, r, "2 of its credentials were on the stolen node", true)
 	expectAllAccepted(t, load)
 	if err := thief.openSeed(readAccount(t, r.Chassis[0], alice), newPhone.ID); !errors.Is(err, hsm.ErrNoKey) {

@@ -53,10 +53,10 @@ func TestPAMOptionsAndMessages(t *testing.T) {
 	s := newSite(t)
 	s.installModule()
 	ann := s.Named("ann")
+	password := ann.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{Service: "test"}}).Issued.Password.Reveal()
 	rig.SteadyStep()
 	seed := ann.Import()
 	code, next := rig.Oathtool(t, seed, "--totp"), rig.TOTP(t, seed, time.Now().Add(30*time.Second))
-	password := ann.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{Service: "test"}}).Issued.Password.Reveal()
 	check := func(before, options string, typed []string, want string) {
 		t.Helper()
 		said, _ := s.pamtester(s.here.Replace(before+"auth required pam_strongroom.so "+options+"\n"), typed...)
@@ -173,8 +173,8 @@ func TestDovecotWithRadius(t *testing.T) {
 	s.connect("block:dovecot-gateway")
 	s.write("pam_radius_auth.conf", "block:pam-radius-servers", "")
 	login := s.dovecot("block:dovecot-radius", "")
-	s.twoFactors(func(password, code string) (string, bool) { return login(password + code) })
 	s.appPasswords(s.Named("ann"), login)
+	s.twoFactors(func(password, code string) (string, bool) { return login(password + code) })
 }
 
 func TestDovecotWithThePAMModule(t *testing.T) {

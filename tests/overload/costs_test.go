@@ -79,7 +79,8 @@ func TestSignInsCostWhatTheEstimatesCount(t *testing.T) {
 			return func() { expectOutcome(t, wire.Done, p.Verify(0, proof)) }
 		},
 		"app_password": func() func() {
-			p, _ := newOwner()
+			p, u := newOwner()
+			p = p.ProvedWithCode(u.readCode())
 			proof := wire.Verification{AppPassword: p.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}}).Issued.Password}
 			return func() { expectOutcome(t, wire.Accepted, p.Verify(0, proof)) }
 		},

@@ -132,6 +132,22 @@ func (p Person) Proved(by Device) Person {
 	return p.StepUp(x.ID)
 }
 
+// ProvedWithCode is Proved with the code of an authenticator.
+func (p Person) ProvedWithCode(code string) Person {
+	p.t.Helper()
+	x := p.Begin(0, wire.NewSignIn{Purpose: wire.PurposeChange})
+	if v := p.Enter(0, code, x); v.Outcome != wire.Accepted {
+		p.t.Fatalf("proving a second factor: %+v", v)
+	}
+	return p.StepUp(x.ID)
+}
+
+// ListedID returns a sign-in's id without its secret, as lists, notices and the log show it.
+func ListedID(x *wire.SignIn) string {
+	id, _, _ := strings.Cut(x.ID, ".")
+	return id
+}
+
 // StepUp is the person, who names a sign-in as their second factor.
 func (p Person) StepUp(signIn string) Person {
 	p.ctx = client.WithStepUp(p.ctx, signIn)
@@ -249,6 +265,25 @@ func (p Person) Remove(node int, id string) {
 	if answer(p, a, err).Outcome != wire.Done {
 		p.t.Fatalf("removing a credential: %+v", a)
 	}
+}
+
+// RemoveByOperators has the operators remove a factor, which needs no step-up.
+func (p Person) RemoveByOperators(id string) {
+	p.t.Helper()
+	p.askOperators(wire.Resets{Remove: true}, id)
+}
+
+// ResumeByOperators has the operators lift the suspension of a credential, which needs no step-up.
+func (p Person) ResumeByOperators(id string) {
+	p.t.Helper()
+	p.askOperators(wire.Resets{Resume: true}, id)
+}
+
+func (p Person) askOperators(act wire.Resets, credential string) {
+	p.t.Helper()
+	ctx := p.t.Context()
+	act.Accounts = []wire.Reset{{Account: p.Account, Credentials: []string{credential}}}
+	Check(p.t, p.Rack.Approved(ctx)(p.Rack.Operator.ResetAccounts(client.WithTenant(ctx, p.Name), act)))
 }
 
 // Delete deletes the account.

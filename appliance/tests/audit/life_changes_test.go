@@ -87,8 +87,7 @@ func (l *life) resetFactors() {
 // replaceLeaver deletes an account, whose owner still tries to sign in, and hires somebody else.
 func (l *life) replaceLeaver() {
 	leaver := *l.pickWorker()
-	_, err := l.Frontend.DeleteAccount(l.T.Context(), leaver.login)
-	rig.Check(l.T, err)
+	l.DeleteAccount(leaver.login)
 	l.note(lifeRow{What: "delete-account", Person: leaver.login})
 	l.staff = slices.DeleteFunc(l.staff, func(w worker) bool { return w.login == leaver.login })
 

@@ -164,7 +164,7 @@ func (q *quarter) replaceByImportedToken(old *quarterFactor) *quarterFactor {
 // dismiss is told how many attempts will follow.
 func (q *quarter) dismiss(f *quarterFactor, accepted, refused string) {
 	q.clock.Advance(6 * time.Hour) // so the erasure is due after the work of the seventh day, and happens on the eighth
-	_, err := q.web.DeleteAccount(q.t.Context(), f.account)
+	_, err := q.web.DeleteAccount(client.WithoutOwner(q.t.Context()), f.account)
 	rig.Check(q.t, err)
 	q.note("leavers", f.label, "Deleted as a leaver: suspended at once, and erased after a wait", accepted, refused)
 }
@@ -308,7 +308,7 @@ func (q *quarter) checkNamesNeedAGrant() {
 func (q *quarter) checkErasure() {
 	const second = "erika.erased"
 	erase := func(name string, day int) {
-		_, err := q.web.DeleteAccount(q.t.Context(), name)
+		_, err := q.web.DeleteAccount(client.WithoutOwner(q.t.Context()), name)
 		rig.Check(q.t, err)
 		q.advanceTo(day)
 		q.awaitEntry(index.Query{Operation: "delete-account", Outcome: "done"})

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/cluster/audit/index"
@@ -161,7 +162,7 @@ func TestRetentionKeepsTheDiskFlatAndTheReportWhole(t *testing.T) {
 		q.keep("b", 0)
 		q.awaitTroubles()
 		if day == 1 {
-			_, err := q.web.DeleteAccount(t.Context(), "lena")
+			_, err := q.web.DeleteAccount(client.WithoutOwner(t.Context()), "lena")
 			rig.Check(t, err)
 		}
 

@@ -145,10 +145,7 @@ func checkEventsSendLogouts(s *site.Site, live *logoutReceiver) {
 		"offboarding": func(u *site.SSOUser) {
 			s.PutSuspension(u.Login, wire.AccountSuspension{Suspended: true, Directory: true})
 		},
-		"deletion": func(u *site.SSOUser) {
-			_, err := s.Frontend.DeleteAccount(ctx, u.Login)
-			rig.Check(s.T, err)
-		},
+		"deletion": func(u *site.SSOUser) { s.DeleteAccount(u.Login) },
 	}
 
 	sessions := map[string]site.Tokens{}

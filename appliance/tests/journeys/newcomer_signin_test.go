@@ -96,12 +96,14 @@ func TestOpenEnrolmentMakesNoNewcomerOfAnEmptiedAccount(t *testing.T) {
 	s := site.Start(t, site.Config{People: []string{"ann", "bob", "cara"}, EnrolWithPassword: true, NeedsCode: true})
 	s.EnrolApp(s.Invite("ann"))
 	s.EnrolApp(s.Invite("bob"))
-	s.ChangePolicy(func(p *wire.Policy) { p.OpenEnrolment, p.EnforceStepUps = true, false })
+	s.ChangePolicy(func(p *wire.Policy) { p.OpenEnrolment = true })
 
 	s.ResetAccount("ann")
+	removal := wire.Reset{Account: "bob"}
 	for _, k := range s.ReadAccount("bob").Credentials {
-		s.RequireDone(s.Frontend.RemoveCredential(t.Context(), "bob", k.ID, wire.Removal{}))
+		removal.Credentials = append(removal.Credentials, k.ID)
 	}
+	s.SignAsOfficers(wire.Resets{Accounts: []wire.Reset{removal}, Remove: true})
 	s.NewBrowser().EnterPassword("cara").ScanSeed()
 	s.NewBrowser().EnterPassword("bob")
 	if a := s.ReadAccount("bob"); a.Invitation != nil || len(a.Credentials) > 0 {

@@ -76,6 +76,7 @@ func TestPasswordChangeTakesNoFactorOfASimilarAccount(t *testing.T) {
 		const table = "[[oidc.clients]]\nid = %q\nsecret_file = \"secret\"\nredirect_uris = [%q]\nallow_my_account = true\n"
 		return fmt.Sprintf(table, client, site.RedirectURI)
 	}})
+	s.ChangePolicy(allowSimilarNames)
 	s.EnrolApp(s.InviteWithID("ann"))
 	other, _ := s.EnrolApp(s.Invite("ANN"))
 

@@ -8,6 +8,9 @@ import (
 	"strongroom.internal/appliance/tests/internal/site"
 )
 
+// allowSimilarNames lets a test create accounts whose names differ only by case, as older releases did.
+func allowSimilarNames(p *wire.Policy) { p.CaseSensitiveNames = true }
+
 func TestPasswordAloneEnrolsNobodyUnderAnotherSpelling(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{EnrolWithPassword: true, NoAccountAttribute: true})
@@ -27,7 +30,9 @@ func TestPasswordAloneEnrolsNobodyUnderAnotherSpelling(t *testing.T) {
 
 func TestAccountMayBeSpelledOtherwiseThanTheEntry(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{People: []string{"Quinn", "robin", "Sam"}, EnrolWithPassword: true})
+	s := site.Start(t, site.Config{
+		People: []string{"Quinn", "robin", "Sam"}, EnrolWithPassword: true, Policy: allowSimilarNames,
+	})
 	app, _ := s.EnrolApp(s.Invite("quinn"))
 	_, err := s.Frontend.PutAccount(t.Context(), "Quinn", wire.NewAccount{}) // an enrolment that was abandoned
 	if err != nil {
@@ -55,7 +60,7 @@ func TestPasswordAloneEnrolsNobodyWhoHasAnAccountUnderTheirAddress(t *testing.T)
 
 func TestPortalAndGatewayWithLowerCaseUseTheOlderAccount(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{People: []string{"Sam", "Kim"}, LowerCase: true})
+	s := site.Start(t, site.Config{People: []string{"Sam", "Kim"}, LowerCase: true, Policy: allowSimilarNames})
 	for older, newer := range map[string]string{"Sam": "sam", "kim": "Kim"} {
 		own, _ := s.EnrolApp(s.Invite(older))
 		thiefs, _ := s.EnrolApp(s.Invite(newer))

@@ -193,8 +193,7 @@ func TestSignInsOutlastANewPasswordAndAFloodButNotTheAccount(t *testing.T) {
 	if checkHistoryIsErased(s) == nil {
 		t.Fatal("there is nothing to erase")
 	}
-	_, err := s.Frontend.DeleteAccount(t.Context(), "ann")
-	rig.Check(t, err)
+	s.DeleteAccount("ann")
 	s.Clock.Advance(2 * site.Day)
 	rig.Eventually(t, func(context.Context) error { return checkHistoryIsErased(s) })
 }

@@ -8,7 +8,6 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/tests/rig"
@@ -95,21 +94,20 @@ func TestCodesThatCannotPassTheRulesLockNothing(t *testing.T) {
 	s.SignInWithCode("ann", right)
 }
 
-func TestSignedStepUpsLeaveChangesToThePortal(t *testing.T) {
+func TestAnotherClientCannotUseThePortalsStepUp(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{Policy: func(p *wire.Policy) { p.SignedStepUps = true }})
+	s := site.Start(t, site.Config{})
 	app, _ := s.EnrolApp(s.Invite("ann"))
 	b := s.SignInWithCode("ann", app.NextCode())
 	b.AddPhone("+41445550100")
 
-	// Without the setting, the new phone is enough, and so is a sign-in at any other front-end.
-	for _, signIn := range []string{"", s.StepUp("ann", app.NextCode())} {
+	// The account lists the new phone, whose confirmation is a sign-in too.
+	stepUps := []string{"", s.FindNewestCredential("ann", wire.KindPhone)}
+	listed, _, _ := strings.Cut(s.StepUp("ann", app.NextCode()), ".")
+	for _, stepUp := range append(stepUps, listed) {
 		request := wire.NewCredential{Authenticator: &wire.Authenticator{}}
-		_, err := s.Frontend.AddCredential(client.WithStepUp(t.Context(), signIn), "ann", request)
+		_, err := s.Frontend.AddCredential(client.WithStepUp(t.Context(), stepUp), "ann", request)
 		requireProblemNamed(t, err, "step-up")
-		if said := term.Explain(err); !strings.Contains(said, "signed_step_ups") || strings.Contains(said, "--step-up") {
-			t.Errorf("the advice: %s", said)
-		}
 	}
 
 	b.ChangeAccount(site.Fields{"do": "add-device"}).ScanDeviceCode()

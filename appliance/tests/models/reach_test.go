@@ -68,7 +68,6 @@ func TestRandomWaysReachNoMoreThanRulesAndDirectoryAllow(t *testing.T) {
 	s.Directory.AddGroup(hiddenGroup, colleague)
 	s.NameGroups(visibleGroup, hiddenGroup)
 	s.Directory.HideMembers(hiddenGroup)
-	s.Policy.SignedStepUps = true
 
 	tally := map[string]int{}
 	for i := range long.Times(10, 100) {

@@ -109,8 +109,7 @@ func canDelete(h *history) bool { return hasAccount(h) && !isAccountDeleted(h) }
 
 // deleteAccount is a deletion to which the owner hasn't agreed.
 func deleteAccount(h *history) {
-	answer, err := h.site.Frontend.DeleteAccount(h.t.Context(), person)
-	rig.Check(h.t, err)
+	answer := h.site.DeleteAccount(person)
 	switch {
 	case answer.Outcome == wire.Done && !h.oracle.hasFactor():
 		h.note("it is erased at once")

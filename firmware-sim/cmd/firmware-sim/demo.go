@@ -153,8 +153,8 @@ func (d *demo) ensureAuthenticator(ctx context.Context, frontend *client.Client)
 		return err
 	}
 	// An authenticator whose URI we lost is of no use either.
-	for _, k := range former.Credentials {
-		if _, err := frontend.RemoveCredential(ctx, demoAccount, k.ID, wire.Removal{}); err != nil {
+	if len(former.Credentials) > 0 {
+		if _, err := frontend.TurnOffTwoFactor(client.WithoutOwner(ctx), demoAccount); err != nil {
 			return err
 		}
 	}

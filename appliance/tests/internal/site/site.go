@@ -112,7 +112,6 @@ func (s *Site) createTenant() {
 	s.Policy = wire.Policy{
 		Managed:             true,
 		Officers:            []string{s.addOfficer("otto"), s.addOfficer("omar")},
-		EnforceStepUps:      true, // as for a new company
 		AllowReveal:         true,
 		AllowAppPasswords:   true,
 		PasskeyRPID:         RelyingParty,

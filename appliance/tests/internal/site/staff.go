@@ -132,15 +132,19 @@ func (s *Site) SuspendCredential(account, id string) {
 	s.PutSuspension(account, wire.AccountSuspension{Suspended: true, Credential: id})
 }
 
-// ResumeCredential asks the officers if the policy demands a step-up of a front-end.
+// ResumeCredential asks the officers, because a front-end would need the owner's step-up.
 func (s *Site) ResumeCredential(account, id string) {
 	s.T.Helper()
-	if s.Policy.EnforceStepUps {
-		lift := wire.Reset{Account: account, Credentials: []string{id}}
-		s.SignAsOfficers(wire.Resets{Accounts: []wire.Reset{lift}, Resume: true})
-		return
-	}
-	s.PutSuspension(account, wire.AccountSuspension{Credential: id})
+	lift := wire.Reset{Account: account, Credentials: []string{id}}
+	s.SignAsOfficers(wire.Resets{Accounts: []wire.Reset{lift}, Resume: true})
+}
+
+// DeleteAccount is support's deletion, to which the owner hasn't agreed.
+func (s *Site) DeleteAccount(account string) *wire.Answer {
+	s.T.Helper()
+	answer, err := s.Frontend.DeleteAccount(client.EvenIfSuspended(client.WithoutOwner(s.T.Context())), account)
+	rig.Check(s.T, err)
+	return answer
 }
 
 func (s *Site) PutSuspension(account string, suspension wire.AccountSuspension) {
