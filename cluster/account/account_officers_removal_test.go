@@ -11,7 +11,7 @@ func newStateWithEachFactor() *State {
 		Version: 1, Salt: make([]byte, SaltSize), Created: 1, Time: 1,
 		Credentials: []Credential{{ID: "fob", Kind: Authenticator}, {ID: "unused", Kind: Authenticator, Unused: true}},
 		Passkeys:    Passkeys{List: []Passkey{{ID: "key"}}},
-		Phones:      []Phone{{ID: "phone", Verified: 1}},
+		Phones:      []Phone{{ID: "phone", Number: "+41445550100", Verified: 1}},
 		BackupCodes: BackupCodes{Added: 1, Left: [][]byte{{1}}},
 	}
 }
