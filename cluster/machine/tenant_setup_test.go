@@ -85,7 +85,7 @@ func (m memory) drawSetup(random *rand.Rand) (q *SetUpTenant, singles []Command)
 	q = &SetUpTenant{Tenant: "acme"}
 
 	if !isOneIn(4) {
-		q.Policy = &account.Policy{AllowImport: isOneIn(4), AllowReveal: isOneIn(4), EnforceStepUps: isOneIn(4)}
+		q.Policy = &account.Policy{AllowImport: isOneIn(4), AllowReveal: isOneIn(4), CaseSensitiveNames: isOneIn(4)}
 		q.Policy.Managed, q.Policy.Recovery.Allow = isOneIn(4), isOneIn(2)
 		singles = append(singles, Command{SetPolicy: &SetPolicy{"acme", *q.Policy}})
 	}
@@ -187,7 +187,7 @@ func TestSetupDoesWhatItsSingleActsDo(t *testing.T) {
 
 	for _, want := range []string{
 		"done with 1 operators", "done with 2 operators", "exists with 2 operators", "1 tightenings",
-		"destination: gateway", `role: "auditor"`, noNameSearchLine, UntilSuspendedText, "enforce_step_ups",
+		"destination: gateway", `role: "auditor"`, noNameSearchLine, UntilSuspendedText, "case_sensitive_names",
 	} {
 		if !strings.Contains(history.String(), want) {
 			t.Errorf("no round has reached the case %q", want)

@@ -11,7 +11,7 @@ import (
 )
 
 func newLargestAccessPolicy() account.Policy {
-	p := account.Policy{FoldNames: true, ManagedPolicy: account.ManagedPolicy{Managed: true}}
+	p := *newManagedPolicy(account.SecondFactorRequired)
 	p.Groups, p.EnrolUntil, p.EnrolApplications = map[string]string{}, account.Deadline(30*dayLength), []string{"vpn", "wiki"}
 	for i := range 100 {
 		group := fmt.Sprint("Group ", i)
