@@ -6,7 +6,7 @@ import "testing"
 func TestPasswordReset(t *testing.T) {
 	w := holder(t, "phone", "mac")
 	w.policy.AllowAppPasswords = true
-	w.want(Done, w.createAppPassword("mail", "mail"))
+	w.want(Done, w.asOwner(w.createAppPassword("mail", "mail")))
 	w.want(NotFound, w.reset("s1", "phone", true))
 	w.want(Done, w.begin("s0"))
 	w.want(NotFound, w.reset("s0", "phone", true)) // it is for something else
@@ -124,7 +124,7 @@ func TestPasswordResetByCode(t *testing.T) {
 	byCode("s3")
 	w.want(Done, w.reset("s3", "", false))
 	right := w.redeem(GrantReset, true)
-	w.want(Done, w.removePhone("p1"))
+	w.want(Done, w.asOwner(w.removePhone("p1")))
 	w.want(Wrong, right)
 	if (&ResetPassword{SignIn: "s", Random: make([]byte, GrantSize), Present: true}).wrong() == nil {
 		t.Error("presence that nobody signed is taken")

@@ -92,7 +92,7 @@ func TestTurningOn(t *testing.T) {
 	if r.Assurance != TwoFactorLevel || !w.logged(`"operation":"verify"`, "assurance two_factor") {
 		t.Errorf("an accepted code is worth %v", r.Assurance)
 	}
-	w.want(LastPhone, w.removePhone("p1"))
+	w.want(LastPhone, w.asOwner(w.removePhone("p1")))
 }
 
 // The link works until 14 days have passed, by committed time, also if clocks differ.
@@ -219,7 +219,7 @@ func TestAnyAccountType(t *testing.T) {
 	}
 }
 
-// TestTurningOnNeedsStepUp where policy asks: by a sign-in, or by the phone that was verified a moment ago.
+// TestTurningOnNeedsStepUp where policy asks: by a sign-in, or by the confirmation of a phone.
 func TestTurningOnNeedsStepUp(t *testing.T) {
 	w := holder(t, "phone")
 	w.phone("p1", "+14155550101")
@@ -237,7 +237,8 @@ func TestTurningOnNeedsStepUp(t *testing.T) {
 	w = holder(t)
 	w.policy.StepUpMinutes = 5
 	w.phone("p1", "+14155550101") // a minute ago
-	w.want(Done, w.protectNew("mac", "", ""))
+	w.want(StepUp, w.protectNew("mac", "", ""))
+	w.want(Done, withPermit(w.permitOf("p1"), w.protectNew("mac", "", "")))
 }
 
 // A device below the minimum version is listed, and gets no codes. It is told of everything: whoever has a front-end's
@@ -273,7 +274,7 @@ func TestDevicesBelowTheMinimum(t *testing.T) {
 	c.UpdateDevice = &UpdateDevice{Device: "old", SystemVersion: "9"}
 	w.want(Done, c)
 	w.want(Done, w.begin("s3"))
-	w.want(Done, w.remove("new"))
+	w.want(Done, w.asOwner(w.remove("new")))
 	w.want(Done, w.decide("s3", "old", true))
 
 	w.want(Done, w.lose("old", false))

@@ -11,7 +11,7 @@ import (
 func TestRecovery(t *testing.T) {
 	w := recovering(t, "phone", "mac")
 	w.policy.AllowAppPasswords = true
-	w.want(Done, w.createAppPassword("mail", "mail"))
+	w.want(Done, w.asOwner(w.createAppPassword("mail", "mail")))
 	started := w.state.Access.Recovery.Started
 	notice := w.told(0, NoticeRecoveryStarted)
 	if len(notice) != 1 || !slices.Equal(notice[0].Devices, []string{"phone", "mac"}) || !slices.Equal(notice[0].Phones, []string{"p1", "p2"}) ||
@@ -183,7 +183,7 @@ func TestRecoveryEvidence(t *testing.T) {
 	w.want(NotEligible, w.recoveryCode(RecoveryEvidence, true))
 	w.want(Done, w.recoverySend("p2"))
 	gone := w.recoveryCode(RecoveryEvidence, true)
-	w.want(Done, w.removePhone("p2"))
+	w.want(Done, w.asOwner(w.removePhone("p2")))
 	w.want(Ended, gone)
 	ready(14)
 	w.want(Done, w.signed(RecoveryCancel, "new"))
@@ -327,7 +327,7 @@ func TestRecoveryCancelled(t *testing.T) {
 	// Only an act of the owner cancels it: no wrong code, no other recovery, and no app password.
 	w = recovering(t, "phone")
 	w.policy.AllowAppPasswords = true
-	w.want(Done, w.createAppPassword("mail", "mail"))
+	w.want(Done, w.asOwner(w.createAppPassword("mail", "mail")))
 	w.want(Accepted, w.verifyAppPassword("mail"))
 	w.want(Wrong, w.verify())
 	other := w.signed(RecoveryCancel, "phone")

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
+// delete is a request of support, which waits unless the owner has agreed in the sign-in.
 func (w *world) delete(signIn string) *Command {
-	return w.commandOf(func(c *Command) { c.Delete = &Delete{SignIn: signIn} })
+	return w.commandOf(func(c *Command) { c.Delete = &Delete{SignIn: signIn, WithoutOwner: w.policy.Level >= LevelPermits} })
 }
 
 // waitAndApply asks for a removal without a proof, and again when its wait is over.
@@ -115,23 +116,13 @@ func TestASignInStopsARemoval(t *testing.T) {
 	w.want(NotYet, w.delete(""))
 }
 
-func TestTheLastFactorGoesAfterAWait(t *testing.T) {
-	w := holder(t, "phone", "tablet")
-	w.want(Done, w.remove("tablet"))
-	r := w.want(NotYet, w.remove("phone"))
-	w.want(Accepted, w.verify(w.current("phone"))) // it goes on working, and this stops the removal
-	w.now += minute
-	r = w.want(NotYet, w.remove("phone"))
-	w.now = r.RetryAt
-	w.want(Done, w.remove("phone"))
-	w.want(Done, w.another("new", ""))
+func TestTheLastFactorStaysEvenAfterAWait(t *testing.T) {
+	w := holder(t, "phone")
+	w.now = w.want(NotYet, w.delete("")).RetryAt
+	w.want(StepUp, w.remove("phone"))
 
-	w = holder(t, "phone")
 	w.signsIn("s1", ForChange)
-	c := w.remove("phone")
-	c.Remove.SignIn = "s1"
-	w.want(Done, c)
-	w.want(Done, w.another("new", ""))
+	w.want(LastFactor, citing("s1", w.remove("phone")))
 }
 
 // Nobody has to trust a stolen device any longer. But whoever says that it was stolen may be the thief of a
@@ -140,7 +131,9 @@ func TestAnAccountStaysClosedAfterItsLastFactorWasLost(t *testing.T) {
 	for how, lose := range map[string]func(*world) *Command{
 		"lost":       func(w *world) *Command { return w.lose("phone", false) },
 		"signed out": func(w *world) *Command { return w.endTrust(EndTrust{Device: "phone"}) },
-		"password":   func(w *world) *Command { return w.changePassword(ChangePassword{Security: true}) },
+		"password reset": func(w *world) *Command {
+			return w.changePassword(ChangePassword{Security: true, FollowsReset: true})
+		},
 	} {
 		t.Run(how, func(t *testing.T) {
 			w := holder(t, "phone")
@@ -199,9 +192,6 @@ func TestEveryFactorGuardsAnAccount(t *testing.T) {
 	w.want(Done, w.enrolKind(Authenticator, "app"))
 	w.want(StepUp, w.another("mine", ""))
 	w.want(StepUp, w.enrolSteps(true, stepPhone("mine", "+14155550120")))
-	w = ann(t)
-	w.phone("p1", "+14155550101")
-	w.want(Done, w.another("phone", "")) // one after the other, as people do
 	w = ann(t)
 	w.phone("p1", "+14155550101")
 	w.now += DefaultStepUpMinutes * minute
@@ -334,8 +324,8 @@ func TestManagedDeletionWaitsDuringAnImport(t *testing.T) {
 			w.now += 7 * day
 			w.signsIn("back", ForBrowser)
 
-			// A wrongly imported token can still be removed at once, but that is no way around the wait.
-			w.want(Done, w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "phone"} }))
+			// Taking the factor away first is no way around the wait.
+			w.want(Done, w.lose("phone", false))
 			w.want(NotYet, w.delete(""))
 			w.now += 7 * day
 			w.want(Done, w.delete(""))

@@ -15,7 +15,7 @@ func TestLogNamesUnfinishedEnrolmentsThatEnd(t *testing.T) {
 		t.Errorf("a reset logs %q", got)
 	}
 
-	w.want(Done, w.changePassword(ChangePassword{Security: true, Device: "phone"}))
+	w.want(Done, w.asOwner(w.changePassword(ChangePassword{Security: true, Device: "phone"})))
 	if !w.logged("remove-phone", "pending", "never confirmed") {
 		t.Errorf("the phone is gone without an entry: %q", w.entries)
 	}
@@ -35,7 +35,7 @@ func TestNewQRCodeGivesNoNewGuessesAtAPhone(t *testing.T) {
 func TestProtectionKeepsTheLastPhoneDespiteAStepUp(t *testing.T) {
 	w := holder(t, "phone")
 	w.phone("p", "+41445550100")
-	w.want(LastPhone, w.removePhone("p"))
+	w.want(StepUp, w.removePhone("p"))
 
 	w.signsIn("s", ForChange)
 	w.want(Done, w.protect("phone"))

@@ -52,7 +52,7 @@ func TestCredentialsInheritTheirProofUntilTheWaitIsOver(t *testing.T) {
 	w.want(Done, w.decide("push", "child", true))
 	w.want(Accepted, w.enter("push", w.live("push", "device/child")))
 	w.addDeviceWith("grandchild", "push")
-	w.want(Done, w.remove("child"))
+	w.want(Done, w.asOwner(w.remove("child")))
 
 	heirs := []string{"registered", "unproved", "grandchild"}
 	w.now = end - 1
@@ -138,7 +138,6 @@ func TestHopelessCodeIsFreeOnlyIfNothingWasCompared(t *testing.T) {
 
 func TestCodeAfterAPasswordGivesNoKeyAStepUp(t *testing.T) {
 	w := newRuledWorld(t, Rule{})
-	w.policy.SignedStepUps = true
 	w.now += dayLength
 
 	thief, begin := newHeldKey("s", SessionAccount), w.begin("s")

@@ -14,7 +14,7 @@ import (
 	"strongroom.internal/cluster/clustertest/passkeytest"
 )
 
-// changeWatch checks what EnforceStepUps promises. It keeps its own record of the sign-ins that were finished.
+// changeWatch checks what the rules for changes promise. It keeps its own record of the sign-ins that were finished.
 type changeWatch struct {
 	*siege
 	finished map[string]SignIn
@@ -58,6 +58,8 @@ func (w *changeWatch) nameGuardedEffect(before, after *State, c *Command) string
 		return "a factor is removed"
 	case c.Suspend != nil && c.Suspend.Lift && before.SuspendedAt(c.Suspend.Credential) != 0:
 		return "a credential is resumed"
+	case c.Lose != nil && len(after.Passkeys.List) < len(before.Passkeys.List):
+		return "a passkey is removed as lost"
 	case c.CreateAppPassword != nil:
 		return "an app password is added"
 	case c.ChangePassword != nil && c.ChangePassword.Security:
@@ -87,7 +89,7 @@ func (w *changeWatch) findBrokenPromise(before, after *State, c *Command, d *Dec
 	w.counts[kindOf(c)+" "+d.Result.Outcome.String()]++
 
 	lenient := w.policy
-	lenient.EnforceStepUps = false
+	lenient.Level = LevelPermits - 1
 	otherwise := Apply(lenient, before, c).Result.Outcome
 	cited := w.finished[c.FindStepUp()]
 	if c.Suspend != nil {
@@ -95,7 +97,7 @@ func (w *changeWatch) findBrokenPromise(before, after *State, c *Command, d *Dec
 	}
 	isByPass := cited.By == PassID
 	if shutsIntruderOut(c) && !isByPass && d.Result.Outcome != otherwise {
-		return fmt.Sprintf("it shuts an intruder out, and is %v without the setting", otherwise)
+		return fmt.Sprintf("it shuts an intruder out, and is %v without the rules", otherwise)
 	}
 	if d.Result.Outcome != Done || !before.hasFactor() {
 		return ""
@@ -204,8 +206,8 @@ func (w *changeWatch) change(h *hand) {
 	w.deliver(c)
 }
 
-// TestPromisesOfEnforcedStepUps sends the commands of TestPromises, and changes with all kinds of step-ups, to an
-// account whose tenant has EnforceStepUps.
+// TestPromisesOfEnforcedStepUps sends the commands of TestPromises, and changes with all kinds of step-ups, to a
+// managed account.
 func TestPromisesOfEnforcedStepUps(t *testing.T) {
 	counts, kinds := map[string]int{}, slices.Sorted(maps.Keys(generators))
 	rapid.Check(t, func(rt *rapid.T) {
@@ -215,7 +217,7 @@ func TestPromisesOfEnforcedStepUps(t *testing.T) {
 		}
 		w := &changeWatch{siege: g, finished: map[string]SignIn{}, counts: counts}
 		g.otherPromises = w.findBrokenPromise
-		g.policy.EnforceStepUps, g.policy.Managed = true, true
+		g.policy.Managed = true
 		g.policy.PasskeyPolicy = PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
 		g.policy.PasskeyRequired = rapid.Bool().Draw(rt, "passkey required")
 

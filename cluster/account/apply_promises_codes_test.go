@@ -321,6 +321,11 @@ func (x *deed) stated(signIn string, nonce []byte, device, says string, signatur
 	return ""
 }
 
+// confirmsPhone says that the deed has a phone's first code, which counts as a sign-in with the phone's id.
+func (x *deed) confirmsPhone(id string) bool {
+	return x.accepted() && x.c.VerifyPhone != nil && x.c.VerifyPhone.Phone == id
+}
+
 func (x *deed) reopened() string {
 	if x.after == nil {
 		return ""
@@ -329,7 +334,8 @@ func (x *deed) reopened() string {
 		y := &x.after.SignIns[i]
 		state := y.State(x.after.Time)
 		if x.before.SignIn(y.ID) == nil {
-			if x.c.Begin == nil || !x.done() || x.c.Begin.SignIn != y.ID || state != SignInBegun {
+			isBegun := x.c.Begin != nil && x.done() && x.c.Begin.SignIn == y.ID && state == SignInBegun
+			if !isBegun && !x.confirmsPhone(y.ID) {
 				return y.ID + " was begun by nobody"
 			}
 			continue
@@ -341,7 +347,7 @@ func (x *deed) reopened() string {
 			return y.ID + " ends later than it was to"
 		}
 	}
-	if y := x.ended(Verified); y != nil {
+	if y := x.ended(Verified); y != nil && !x.confirmsPhone(y.ID) {
 		q := x.c.ResetPassword
 		reset := q != nil && x.done() && q.Device != "" && q.Device == y.Own && q.Device == y.By
 		if was := x.before.SignIn(y.ID); !reset && (!x.accepted() || x.c.Enter == nil && x.c.VerifyBackupCode == nil) || was == nil || was.End != InvalidEnd || x.at >= was.Expires {

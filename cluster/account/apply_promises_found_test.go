@@ -69,7 +69,7 @@ func TestEachKeyUseOfEachKindIsRecorded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := ann(t, "phone", "pad")
-			w.want(Done, w.with(requestID(1), w.remove("phone")))
+			w.want(Done, w.with(requestID(1), w.asOwner(w.remove("phone"))))
 			w.want(Conflict, w.with(requestID(1), w.commandOf(set)))
 			if !w.logged(`"operation":"`+name+`"`, `"macs":7`, `"outcome":"conflict"`) {
 				t.Fatalf("%s", w.entries[len(w.entries)-1])

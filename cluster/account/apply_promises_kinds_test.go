@@ -36,7 +36,7 @@ func (h *house) hand(rt *rapid.T, n name) *hand {
 	}
 	return &hand{house: h, rt: rt, name: n, s: s, c: &Command{
 		Time: h.now - lag, Tenant: n.tenant, Account: n.account, Actor: evenly(roles).Draw(rt, "actor"),
-		Salt: h.secret(SaltSize), Node: "n1", Module: "SC-0001", FingerprintKey: h.fingerprintKey,
+		Salt: h.secret(SaltSize), Node: "n1", Module: "SC-0001", FingerprintKey: h.fingerprintKey, HasStepUpSecret: true,
 	}}
 }
 
@@ -108,7 +108,7 @@ var accountKinds = map[string]func(*hand) *Command{
 		return h.c
 	},
 	"Delete": func(h *hand) *Command {
-		h.c.Delete = &Delete{SignIn: h.signInID()}
+		h.c.Delete = &Delete{SignIn: h.signInID(), WithoutOwner: !h.in(4), EvenIfSuspended: !h.in(4)}
 		return h.c
 	},
 	"Enrol": func(h *hand) *Command {

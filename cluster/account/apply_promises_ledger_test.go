@@ -71,6 +71,9 @@ type book struct {
 	suspended map[string]bool // by id; see wholeAccount
 	everydayPage
 
+	finishedElsewhere map[string]bool // sign-ins whose code was typed after a password
+	hadFactor         bool
+
 	pending    []string               // unconfirmed phones
 	dependants map[string]string      // by browser, unused seed or unconfirmed phone: the factor that has added it
 	sessions   map[string]sessionPage // by id
@@ -94,7 +97,7 @@ func newBook() *book {
 		ends: map[string]SignInState{}, expires: map[string]Time{}, verified: map[string]Time{}, codes: map[uint32]string{},
 		answers: map[RequestID]answer{}, browsers: map[string]browserPage{}, trustedBy: map[string]bool{}, grantedBy: map[string]bool{},
 		grants: map[GrantPurpose]grantPage{}, suspended: map[string]bool{},
-		dependants: map[string]string{}, sessions: map[string]sessionPage{},
+		dependants: map[string]string{}, sessions: map[string]sessionPage{}, finishedElsewhere: map[string]bool{},
 		everydayPage: everydayPage{unused: map[string]bool{}, off: map[string][]otp.Step{}},
 	}
 }
@@ -164,6 +167,7 @@ func (b *book) note(x *deed) {
 	browsers, steps, recovery, grants := x.browsersThen(), x.stepsThen(), x.recoveryThen(), x.grantsThen()
 	pending, dependants, sessions := x.pendingThen(), x.dependantsThen(), x.sessionsThen()
 	revokesPasswords := x.revokesPasswords()
+	b.hadFactor = x.hadFactorThen()
 
 	b.pending, b.dependants, b.sessions = pending, dependants, sessions
 	b.forgetDeadSessions(s)
@@ -233,8 +237,11 @@ func (b *book) note(x *deed) {
 			b.codes[l.N] = y.ID + l.Channel
 		}
 	}
-	if y := x.ended(Verified); y != nil && (c.Enter != nil || c.VerifyBackupCode != nil) {
-		b.verified[y.ID] = x.at
+	if y := x.ended(Verified); y != nil {
+		b.finishedElsewhere[y.ID] = c.Enter != nil && c.Enter.Combined
+		if c.Enter != nil || c.VerifyBackupCode != nil || c.VerifyPhone != nil {
+			b.verified[y.ID] = x.at
+		}
 	}
 	b.denied = x.deniedThen()
 	maps.DeleteFunc(b.verified, func(id string, _ Time) bool {

@@ -63,8 +63,9 @@ var promises = []promise{
 	{"a right code is a use of its credential, and a denial is none", "Which proofs still count", (*deed).misrecordsUse},
 	{"a session and its tokens last as long as their proof, or until a sign-out", "Sessions and ID tokens", (*deed).misjudgesSession},
 	{"a valid session's signature gets one token", "Sessions and ID tokens", (*deed).misjudgesGrant},
-	{"only the holder of a sign-in's key uses it as a step-up", "Sessions and ID tokens", (*deed).takesBorrowedStepUp},
+	{"only the holder of a sign-in's key or secret uses it as a step-up", "Permits: Step-ups", (*deed).takesBorrowedStepUp},
 	{"warnings are dismissed only with a step-up", "Warnings and origins", (*deed).dismissesWithoutStepUp},
+	{"the password isn't enough after a factor, or while suspended", "Permits: The verdict", (*deed).forgetsFactor},
 	{"a new sign-in finds a place", "Sign-ins", (*deed).findsNoPlace},
 	{"a name without an account has nothing", "Names without an account", (*deed).haunted},
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // managedKinds are the kinds of commands that only TestPromisesOfManagedAccounts sends.
-var managedKinds = []string{"Invite", "Manage", "Reset", "IssuePass", "InviteToAdd", "Resume"}
+var managedKinds = []string{"Invite", "Manage", "Reset", "IssuePass", "InviteToAdd", "Resume", "RemoveFactors"}
 
 // employee is one account of a managed tenant, with what the model knows of it.
 type employee struct {
@@ -205,7 +205,7 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 				e.isImporting = rapid.Bool().Draw(rt, "import")
 				send(rt, func(h *hand) {
 					if h.c.Suspend = (&Suspend{Lift: true}); h.in(2) {
-						h.c.Suspend, h.c.Delete = nil, &Delete{Leaver: h.in(3)}
+						h.c.Suspend, h.c.Delete = nil, &Delete{Leaver: h.in(3), WithoutOwner: true, EvenIfSuspended: h.in(2)}
 					}
 				})
 			},
@@ -221,7 +221,12 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 			},
 			"report a theft": func(rt *rapid.T) {
 				send(rt, func(h *hand) { h.c.Suspend = &Suspend{Credentials: []string{h.credential()}, Stolen: true} })
-				other("CreateAppPassword", "Enrol")(rt)
+
+				signIn := e.id("s")
+				e.now += 30 * second
+				send(rt, func(h *hand) { h.c.Begin = &Begin{SignIn: signIn, Nonce: e.secret(NonceSize), Purpose: ForChange} })
+				send(rt, func(h *hand) { h.enterRightCode(signIn, h.credential()) })
+				send(rt, func(h *hand) { citing(signIn, generators[h.one("CreateAppPassword", "Enrol")](h)) })
 			},
 			"invite to add": func(rt *rapid.T) {
 				send(rt, func(h *hand) { h.c.InviteToAdd = &InviteToAdd{Invitation: token()} })
@@ -239,6 +244,11 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 					}
 				})
 			},
+			"remove a factor": func(rt *rapid.T) {
+				send(rt, func(h *hand) {
+					h.c.RemoveFactors = &RemoveFactors{Credentials: []string{h.one(h.credential(), h.phone(false))}}
+				})
+			},
 			"issue a pass": e.issuePass,
 			"use a pass":   e.usePass,
 			"use it again": e.usePass,
@@ -253,7 +263,7 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 	})
 	answers := []string{
 		"Manage done", "Invite done", "Invite had-factor", "Reset done", "Enrol not-invited", "Delete not-yet",
-		"IssuePass done", "InviteToAdd done", "Resume done",
+		"IssuePass done", "InviteToAdd done", "Resume done", "RemoveFactors done",
 	}
 	if !testing.Short() { // a fifth of the histories is too few for these
 		answers = append(answers, "VerifyBackupCode accepted", "a recovery after a reset", "an addition after a theft")

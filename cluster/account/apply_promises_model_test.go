@@ -80,7 +80,7 @@ var policies = atNewestLevel([]Policy{
 	},
 	{AllowAppPasswords: true, Gateway: true, NoticesFull: true, BrowserPolicy: BrowserPolicy{NoBrowserTrust: true}, EnrolmentPolicy: EnrolmentPolicy{NoWayBack: true}},
 	{},
-	{AllowReveal: true, AllowAppPasswords: true, Gateway: true, SignedStepUps: true, Recovery: RecoveryPolicy{Allow: true}},
+	{AllowReveal: true, AllowAppPasswords: true, Gateway: true, Recovery: RecoveryPolicy{Allow: true}},
 })
 
 func atNewestLevel(list []Policy) []Policy {
@@ -218,7 +218,7 @@ func anonymous(d *Decision) []byte {
 func TestPromises(t *testing.T) {
 	var drawn []string // each kind as often as it is to be drawn
 	for _, kind := range commandKindNames {
-		if slices.Contains(slices.Concat(managedKinds, passkeyKinds, personKinds, refusalKinds), kind) {
+		if slices.Contains(slices.Concat(managedKinds, passkeyKinds, personKinds, refusalKinds, permitKinds), kind) {
 			continue
 		}
 		if generators[kind] == nil {
@@ -362,7 +362,8 @@ func reached(tally map[string]int) (deeds int, missing []string) {
 		"VerifyAppPassword wrong", "Decide bad-signature", "EditPhone last-phone", "Unprotect permanent",
 		"CheckBrowser wrong", "CheckBrowser token-reused", "CheckBrowser expired", "CheckDevice bad-signature", "VerifyTwoStep wrong",
 		"VerifyTwoStep locked", "VerifyTwoStep ended", "RecoveryAct not-yet", "RecoveryAct wrong", "RecoveryAct accepted",
-		"RecoveryAct bad-signature", "RedeemGrant wrong", "RedeemGrant stale", "Delete not-yet", "Remove not-yet", "StartRecovery too-soon", "StartRecovery exists",
+		"RecoveryAct bad-signature", "RedeemGrant wrong", "RedeemGrant stale", "Delete not-yet",
+		"Delete step-up-needed", "Remove last-factor", "StartRecovery too-soon", "StartRecovery exists",
 		"Verify suspended", "Enter suspended", "Decide suspended", "VerifyBackupCode wrong", "MakeBackupCodes step-up-needed",
 		"Verify with an outdated key", "Enter with an outdated key",
 		string(suspension), string(disabling), string(directoryChange), string(portalChange), string(changeAtRisk),

@@ -198,13 +198,12 @@ func (m *ownerModel) removeFactor() {
 		c.EditPhone.Guarded, c.EditPhone.SignIn = true, signIn
 	}
 
-	switch isLast := len(m.factors) == 1; {
-	case id == "number" && signIn == "":
+	isReplacement := func(other string) bool { return other != id && !m.suspended[other] }
+	switch {
+	case signIn == "":
 		m.want(StepUp, c)
-	case id == "number" && isLast:
-		m.want(LastPhone, c)
-	case isLast && m.stepUps[signIn].purpose != ForChange:
-		m.want(NotYet, c)
+	case !slices.ContainsFunc(slices.Collect(maps.Keys(m.factors)), isReplacement):
+		m.want(LastFactor, c)
 	default:
 		m.want(Done, c)
 		if m.stepUps[signIn] != (modelStepUp{id, ForChange}) {
@@ -221,11 +220,27 @@ func (m *ownerModel) suspendAny() {
 	}
 
 	id := evenly(m.listCredentials()).Draw(m.rt, "credential")
-	m.suspend(id, m.suspended[id])
-	m.suspended[id] = !m.suspended[id]
-	if m.suspended[id] && m.factors[id] {
+	if m.suspended[id] {
+		m.resumeWithAnyStepUp(id)
+		return
+	}
+
+	m.suspend(id, false)
+	m.suspended[id] = true
+	if m.factors[id] {
 		m.closeFactor(id, "")
 	}
+}
+
+func (m *ownerModel) resumeWithAnyStepUp(id string) {
+	signIn := drawKey(m.rt, m.stepUps)
+	if signIn == "" {
+		m.want(StepUp, m.resume(id))
+		return
+	}
+
+	m.want(Done, citing(signIn, m.resume(id)))
+	m.suspended[id] = false
 }
 
 func (m *ownerModel) loseDevice() {

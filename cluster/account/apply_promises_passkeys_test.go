@@ -222,7 +222,7 @@ func (g *siege) change(h *hand) (action, subject string, set func(c *Command, si
 	case "off":
 		return actionKeysOnlyOff, "", func(c *Command, signIn string) { c.SetKeysOnly = &SetKeysOnly{SignIn: signIn} }
 	}
-	return actionDelete, "", func(c *Command, signIn string) { c.Delete = &Delete{SignIn: signIn} }
+	return actionDelete, "", func(c *Command, signIn string) { c.Delete = &Delete{SignIn: signIn, WithoutOwner: true} }
 }
 
 // TestPromisesOfKeysOnly sends a keys-only account the commands of TestPromises, with any claim and under any policy. Nobody signs in,

@@ -21,7 +21,7 @@ func (h *house) plain(n name) *hand {
 	}
 	return &hand{house: h, name: n, s: s, c: &Command{
 		Time: h.now, Tenant: n.tenant, Account: n.account, Actor: roles[0], Salt: h.secret(SaltSize), Node: "n1", Module: "SC-0001",
-		FingerprintKey: h.fingerprintKey,
+		FingerprintKey: h.fingerprintKey, HasStepUpSecret: true,
 	}}
 }
 

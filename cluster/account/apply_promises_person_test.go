@@ -158,7 +158,9 @@ func TestPromisesAboutPeople(t *testing.T) {
 			"everyday": anyOf("Enrol", "Verify", "Verify", "Veto"),
 			"suspend":  suspend,
 			"resume":   suspend,
-			"delete":   send(func(h *hand) { h.c.Delete = &Delete{Directory: !h.in(3)} }),
+			"delete": send(func(h *hand) {
+				h.c.Delete = &Delete{Directory: !h.in(3), WithoutOwner: true, EvenIfSuspended: true}
+			}),
 			"claim an id": send(func(h *hand) {
 				person := &SetPerson{ID: h.one("id-1", "id-1", "id-2"), Login: h.one("", "ann"), Renamed: h.in(2)}
 				m.policy.PersonTaken = person.ID != m.id && h.in(4)

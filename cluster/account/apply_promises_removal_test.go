@@ -35,6 +35,26 @@ func (x *deed) firstFactor() bool {
 	return !before && after
 }
 
+// hadFactorThen says that the account has had a factor after the deed. Only the end of two-step verification undoes that.
+func (x *deed) hadFactorThen() bool {
+	before, after := x.factorsThen()
+	isTurnedOff := x.c.EndTwoStep != nil && before && !after
+	return after || (x.book.hadFactor && !isTurnedOff)
+}
+
+// forgetsFactor says what is wrong with the verdict for a user who has only the password.
+func (x *deed) forgetsFactor() string {
+	if x.after == nil || x.after.Phantom || x.silent() {
+		return ""
+	}
+
+	isEnough := x.after.DecideSignIn(x.policy, Mark{}, false, x.at) == PasswordIsEnough
+	if isEnough && (x.hadFactorThen() || x.isSuspendedThen(wholeAccount)) {
+		return "the password is enough"
+	}
+	return ""
+}
+
 // changes says that a sign-in for a change, or two-step verification, was proved recently.
 func (x *deed) changes(signIn string) bool {
 	if x.book.steps.on {
@@ -61,6 +81,8 @@ func (x *deed) hasty() bool {
 	signIn := ""
 	switch c := x.c; {
 	case x.borrowsStepUp() || x.silent() || x.before == nil || x.before.Phantom:
+		return false
+	case c.Delete != nil && (x.r.Outcome == StepUp || x.r.Outcome == Suspended):
 		return false
 	case c.Delete != nil:
 		signIn, before, after = c.Delete.SignIn, before || x.at < x.book.removable, false
@@ -108,6 +130,14 @@ func (x *deed) removed() string {
 	if x.hasty() && !waited && (x.c.Delete != nil || x.c.Remove != nil) && x.done() {
 		return "nobody proved to be the owner, or waited"
 	}
+	if q := x.c.Delete; q != nil && (x.done() || x.r.Outcome == NotYet) && !x.silent() {
+		if x.book.hadFactor && !x.changes(q.SignIn) && !q.WithoutOwner {
+			return "neither the owner nor support has asked"
+		}
+		if x.book.suspended[wholeAccount] && !q.EvenIfSuspended {
+			return "a suspension ends unnoticed"
+		}
+	}
 	if then == ready || then == 0 {
 		return ""
 	}
@@ -154,7 +184,7 @@ func (h *house) leave(rt *rapid.T, n name) {
 			x := h.plain(n)
 			switch {
 			case one == "account" || len(credentials) == 0:
-				x.c.Delete = &Delete{SignIn: signIn}
+				x.c.Delete = &Delete{SignIn: signIn, WithoutOwner: signIn == ""}
 			case one == "password":
 				x.c.ChangePassword = &ChangePassword{Security: true, SignIn: signIn}
 			case one == "lost" && credentials[i].Kind == Device:

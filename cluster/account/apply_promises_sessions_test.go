@@ -130,8 +130,8 @@ func (x *deed) borrowsStepUp() bool {
 		return !bytes.Equal(x.c.StepUpSignature, x.house.ledger.stepUpSignatures[stepUp.ID])
 	}
 
-	needsKey := x.policy.SignedStepUps && x.c.ResetPassword == nil
-	return needsKey || stepUp.Purpose == ForLegacy
+	lacksSecret := !x.c.HasStepUpSecret && x.c.ResetPassword == nil
+	return lacksSecret || stepUp.Purpose == ForLegacy || x.book.finishedElsewhere[stepUp.ID]
 }
 
 func (x *deed) takesBorrowedStepUp() string {
@@ -148,9 +148,10 @@ func (h *house) addSession(q *Begin) {
 	h.ledger.stepUpSignatures[q.SignIn] = key.signStepUp(&Command{}).StepUpSignature
 }
 
-// signStepUp mostly gives a command the signature of the session whose sign-in it names. Otherwise, another
-// client sends it.
+// signStepUp mostly gives a command the secret of the sign-in that it names, or the signature of its session.
+// Otherwise, another client sends it.
 func (h *house) signStepUp(c *Command) {
+	c.HasStepUpSecret = h.serial%24 != 0
 	if h.serial%6 != 0 {
 		c.StepUpSignature = h.ledger.stepUpSignatures[c.FindStepUp()]
 	}

@@ -218,7 +218,7 @@ func (x *deed) outOfScope() string {
 	switch c := x.c; {
 	case c.CreateAppPassword != nil && !x.policy.AllowAppPasswords:
 		want = RefusedByPolicy
-	case c.CreateAppPassword != nil && x.r.Outcome == StepUp && x.before.Enrolment.Mode >= TwoFactor:
+	case c.CreateAppPassword != nil && x.r.Outcome == StepUp && x.book.hadFactor:
 		want = StepUp
 	case c.CreateAppPassword != nil && len(x.book.passwords) >= most:
 		want = TooMany
@@ -274,7 +274,7 @@ func (x *deed) unproved() string {
 		signIn = c.EnrolTwoStep.SignIn
 	case c.Enrol != nil:
 		signIn = c.Enrol.SignIn
-	case c.CreateAppPassword != nil && x.before.Enrolment.Mode >= TwoFactor:
+	case c.CreateAppPassword != nil:
 		signIn = c.CreateAppPassword.SignIn
 	default:
 		return ""
@@ -290,14 +290,14 @@ func (x *deed) unproved() string {
 	}
 	if before, _ := x.factorsThen(); !owned { // what it has, or had until a moment ago
 		owned = before || x.at < x.book.removable
-		for _, p := range x.before.Phones {
-			owned = owned && (p.Verified == 0 || x.at-p.Verified >= recently || x.barred(p.ID))
-		}
 	}
+	ignoresStepUpMinutes := x.c.Enrol != nil || x.c.CreateAppPassword != nil ||
+		(x.c.EnrolTwoStep != nil && x.c.EnrolTwoStep.Imported)
+	hasNoFactor := len(x.book.trusted)+len(x.book.phones)+len(x.book.backup) == len(x.book.unused)
 	switch guarded = guarded && owned && !x.policy.OpenEnrolment; {
 	case guarded && within == 0:
 		within = recently
-	case !guarded && (x.c.Enrol != nil || x.c.EnrolTwoStep != nil && x.c.EnrolTwoStep.Imported || within == 0 || len(x.book.trusted)+len(x.book.phones)+len(x.book.backup) == len(x.book.unused)):
+	case !guarded && (ignoresStepUpMinutes || within == 0 || hasNoFactor):
 		return ""
 	}
 	at, is := x.book.verified[signIn]

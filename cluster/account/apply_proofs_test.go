@@ -2,17 +2,25 @@ package account
 
 import "testing"
 
+// suspend suspends or resumes the account or a credential. The owner resumes a credential with a step-up.
 func (w *world) suspend(credential string, lift bool) {
 	w.t.Helper()
-	w.want(Done, w.commandOf(func(c *Command) { c.Suspend = &Suspend{Credential: credential, Lift: lift} }))
+	c := w.commandOf(func(c *Command) { c.Suspend = &Suspend{Credential: credential, Lift: lift} })
+	if lift && credential != "" {
+		w.asOwner(c)
+	}
+	w.want(Done, c)
 }
 
 // endsOfAStepUp are events that close the device "phone", which has given a step-up.
 var endsOfAStepUp = map[string]func(w *world){
 	"account suspended and resumed":    func(w *world) { w.suspend("", false); w.suspend("", true) },
 	"credential suspended and resumed": func(w *world) { w.suspend("phone", false); w.suspend("phone", true) },
-	"credential suspended and removed": func(w *world) { w.suspend("phone", false); w.want(Done, w.remove("phone")) },
-	"credential reported lost":         func(w *world) { w.want(Done, w.lose("phone", false)) },
+	"credential suspended and removed": func(w *world) {
+		w.suspend("phone", false)
+		w.want(Done, w.asOwner(w.remove("phone")))
+	},
+	"credential reported lost": func(w *world) { w.want(Done, w.lose("phone", false)) },
 }
 
 func TestStepUpStaysEnded(t *testing.T) {
@@ -30,7 +38,7 @@ func TestStepUpOutlastsTheSuspensionOfAnotherCredential(t *testing.T) {
 	w := holder(t, "phone", "tablet")
 	w.signsIn("s1", ForChange)
 	w.suspend("tablet", false)
-	w.want(Done, w.remove("tablet"))
+	w.want(Done, citing("s1", w.remove("tablet")))
 	w.want(Done, w.another("new", "s1"))
 }
 

@@ -393,3 +393,58 @@ func TestReplayAtLevel8StoresNothingForDismissals(t *testing.T) {
 		t.Errorf("the state is %+v", w.state)
 	}
 }
+
+func TestReplayAtLevel9EnforcesStepUpsOnlyIfThePolicySaysSo(t *testing.T) {
+	for isEnforced, want := range map[bool]Outcome{false: Done, true: StepUp} {
+		w := ann(t, "phone", "tablet").atLevel(9)
+		w.policy.EnforceStepUps, w.policy.AllowAppPasswords = isEnforced, true
+
+		w.want(want, w.remove("tablet"))
+		w.want(want, w.createAppPassword("mail", "secret"))
+		w.want(want, w.changePassword(ChangePassword{Security: true, Device: "phone"}))
+	}
+}
+
+func TestReplayAtLevel9RemovesTheLastFactorAfterAWaitOrWithAProof(t *testing.T) {
+	w := holder(t, "phone").atLevel(9)
+	w.waitAndApply(w.remove("phone"))
+
+	w = holder(t, "phone").atLevel(9)
+	w.signsIn("s1", ForChange)
+	w.want(Done, citing("s1", w.remove("phone")))
+}
+
+func TestReplayAtLevel9TakesABareIDUnlessStepUpsAreSigned(t *testing.T) {
+	for isSigned, want := range map[bool]Outcome{false: Done, true: StepUp} {
+		w := holder(t, "phone").atLevel(9)
+		w.policy.SignedStepUps = isSigned
+		w.want(want, w.another("new", w.signInWith("phone", ForChange)))
+		w.want(want, w.another("newer", w.finishElsewhere(w.beginPlain(ForChange))))
+	}
+}
+
+func TestReplayAtLevel9TakesAJustConfirmedPhoneAsAnybodysProof(t *testing.T) {
+	for isSigned, want := range map[bool]Outcome{false: Done, true: StepUp} {
+		w := ann(t).atLevel(9)
+		w.policy.SignedStepUps = isSigned
+		w.phone("mobile", "+14155550101")
+
+		if w.want(want, w.another("new", "")); len(w.state.SignIns) > 0 || w.state.Standing != (Standing{}) {
+			t.Errorf("the state is %+v", w.state)
+		}
+	}
+}
+
+func TestReplayAtLevel9RemovesAPasskeyThatAnybodyReportsLost(t *testing.T) {
+	w, _ := newEquippedUser(t)
+	w.atLevel(9)
+	if w.want(Done, w.lose("blue", false)); w.state.Passkey("blue") != nil {
+		t.Error("the passkey stays")
+	}
+}
+
+func TestReplayAtLevel9DeletesASuspendedAccountThatIsAskedForTwice(t *testing.T) {
+	w := holder(t, "phone").atLevel(9)
+	w.suspend("", false)
+	w.waitAndApply(w.delete(""))
+}

@@ -82,7 +82,7 @@ func TestFirstFactorOfAnImportEndsNothing(t *testing.T) {
 func TestFactorAfterAResetKeepsTheAppPasswordThatOfficersLeft(t *testing.T) {
 	w := newManagedWorld(t)
 	w.policy.AllowAppPasswords = true
-	w.want(Done, w.createAppPassword("mail", "secret"))
+	w.want(Done, w.asOwner(w.createAppPassword("mail", "secret")))
 	w.resetByOfficers("token", "phone")
 
 	w.showSeed("app", "token")

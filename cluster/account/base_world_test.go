@@ -2,6 +2,7 @@ package account
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"encoding/binary"
@@ -54,14 +55,15 @@ func newWorld(t fataler) *world {
 	}
 }
 
-// command starts a command at the world's time. It is Strict, as the state machine makes every command.
+// command starts a command at the world's time. It is Strict, as the state machine makes every command. Its sender has
+// the secret of each sign-in, like the front-end that has begun them.
 func (w *world) command() *Command {
 	w.salts++
 	salt := make([]byte, SaltSize)
 	binary.BigEndian.PutUint64(salt, w.salts*0x9e3779b97f4a7c15)
 	return &Command{
 		Time: w.now, Tenant: "acme", Account: "ann", Actor: "spiffe://strongroom.example/frontend/acme/web", Salt: salt,
-		Node: "n1", Module: "SC-0001", Strict: true,
+		Node: "n1", Module: "SC-0001", Strict: true, HasStepUpSecret: w.policy.Level >= LevelPermits,
 	}
 }
 
@@ -98,6 +100,9 @@ func (w *world) apply(c *Command) Result {
 	if !bytes.Equal(encodings[0], encodings[1]) {
 		w.t.Fatalf("the same command on the same state gave\n%q\n%q", encodings[0], encodings[1])
 	}
+	if first.creationEntry != nil { // it precedes the command's own entry
+		index++
+	}
 	used := decoded.Verify != nil && decoded.Verify.MACs > 0 || decoded.Resync != nil && decoded.Resync.MACs > 0 ||
 		decoded.Enter != nil && decoded.Enter.MACs > 0 || decoded.VerifyPhone != nil && decoded.VerifyPhone.MACs > 0 ||
 		decoded.VerifyTwoStep != nil && decoded.VerifyTwoStep.MACs > 0 ||
@@ -120,7 +125,7 @@ func (w *world) apply(c *Command) Result {
 	case !silent && (first.Entry == nil || first.Entry.Outcome != first.Result.Outcome.String() || first.Result.Entry != index):
 		w.t.Fatalf("%v has the entry %+v", first.Result, first.Entry)
 	}
-	if e := first.Entry; e != nil && (first.Next != nil || first.Erase) {
+	if e := cmp.Or(first.creationEntry, first.Entry); e != nil && (first.Next != nil || first.Erase) {
 		if e.Coalesced != w.coalesced {
 			w.t.Fatalf("%d attempts were coalesced, the entry says %d", w.coalesced, e.Coalesced)
 		}

@@ -5,7 +5,7 @@ import "reflect"
 // commandKinds are the names of Command's pointers: one for each kind of command.
 func commandKinds() (kinds []string) {
 	for f := range reflect.TypeFor[Command]().Fields() {
-		if f.Type.Kind() == reflect.Pointer && f.Name != "Rules" {
+		if f.Type.Kind() == reflect.Pointer && f.Name != "Rules" && f.Name != "Permit" {
 			kinds = append(kinds, f.Name)
 		}
 	}

@@ -170,10 +170,7 @@ func TestDismissalNeedsAFreshStepUp(t *testing.T) {
 			w.causeWarning()
 			return "proof"
 		},
-		"an unsigned one where they are signed": func(w *world) string {
-			w.policy.SignedStepUps = true
-			return w.stepUpWithPhone()
-		},
+		"one that was finished elsewhere": func(w *world) string { return w.finishElsewhere(w.beginPlain(ForChange)) },
 		"old backup codes that it has replaced": func(w *world) string {
 			w.stepUpWithBackupCode("proof")
 			w.printBackupCodes("proof")
@@ -299,11 +296,11 @@ func TestDismissalMakesAPasswordChangeRoutineUnlessAnotherRiskRemains(t *testing
 	}
 }
 
-func TestDismissalNeedsAPasskeyWhereTheTenantEnforcesThat(t *testing.T) {
+func TestDismissalNeedsAPasskeyWhereTheTenantRequiresOne(t *testing.T) {
 	w, key := newDismissalWorld(t), passkeytest.New(passkeytest.Ed25519, "blue")
 	w.want(Done, w.addPasskey("blue", "creation", key))
 	w.causeWarning()
-	w.policy.EnforceStepUps, w.policy.PasskeyRequired = true, true
+	w.policy.PasskeyRequired = true
 
 	w.want(StepUp, w.dismiss(w.stepUpWithPhone()))
 	w.signWithPasskey("proof", "", key)

@@ -67,7 +67,7 @@ func stock(empty *world) stockedWorld {
 	w.policy.AllowAppPasswords, w.policy.Recovery.Allow = true, true
 	w.verified("first")
 	w.want(Done, w.trustBrowser("laptop", "a cookie", "first"))
-	w.want(Done, w.createAppPassword("mail", "a password"))
+	w.want(Done, citing("first", w.createAppPassword("mail", "a password")))
 
 	w.now += 72 * hour
 	w.session = w.openSession("phone", SessionUse{Kind: SessionSSO, Minutes: MaxSessionMinutes})
@@ -116,7 +116,7 @@ func (w stockedWorld) play(events string) {
 		},
 		"sign-out": func() { send(func(c *Command) { c.EndSession = &EndSession{Session: "all"} }) },
 
-		"new app password": func() { w.want(Done, w.createAppPassword("mail", "another password")) },
+		"new app password": func() { w.want(Done, w.asOwner(w.createAppPassword("mail", "another password"))) },
 		"restore":          func() { w.state = w.state.Enter(newEpoch(2, w.now)) },
 		"idle week":        func() { w.now += 7 * 24 * hour },
 		"clock correction": func() { w.setClocksBack(70 * hour) },

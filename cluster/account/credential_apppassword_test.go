@@ -14,10 +14,11 @@ func pepper(password string) []byte {
 	return mac
 }
 
+// createAppPassword names the step-up that asOwner has given the account, if any.
 func (w *world) createAppPassword(id, password string) *Command {
 	c := w.command()
 	c.CreateAppPassword = &CreateAppPassword{
-		Password: AppPassword{ID: id, Label: "Mail on " + id, MAC: pepper(password)}, MACs: 1,
+		Password: AppPassword{ID: id, Label: "Mail on " + id, MAC: pepper(password)}, MACs: 1, SignIn: ownersSignIn,
 	}
 	return c
 }
@@ -39,7 +40,7 @@ func mailbox(t testing.TB) *world {
 	t.Helper()
 	w := ann(t, "phone")
 	w.policy.AllowAppPasswords = true
-	w.want(Done, w.createAppPassword("mail", "right"))
+	w.want(Done, w.asOwner(w.createAppPassword("mail", "right")))
 	return w
 }
 
@@ -358,13 +359,10 @@ func TestLargestAppPasswordsFit(t *testing.T) {
 	}
 }
 
-// It opens a protected account without a second factor, and outlives the front-end's key with which it was made.
-func TestAnAppPasswordOfAProtectedAccountNeedsAProof(t *testing.T) {
+// It opens an account without a second factor, and outlives the front-end's key with which it was made.
+func TestAnAppPasswordOfAnAccountWithAFactorNeedsAProof(t *testing.T) {
 	w := holder(t, "phone")
 	w.policy.AllowAppPasswords = true
-	w.want(Done, w.createAppPassword("before", "one"))
-	w.phone("p1", "+14155550101")
-	w.want(Done, w.protect("phone"))
 	w.want(StepUp, w.createAppPassword("mail", "two"))
 	w.signsIn("s1", ForBrowser)
 	c := w.createAppPassword("mail", "two")

@@ -71,6 +71,9 @@ func TestADeviceShowsThatItIsTrusted(t *testing.T) {
 		}
 		w.want(Done, w.device(id))
 		w.want(Accepted, w.checkDevice(id, challenge))
+		if end.Remove != nil {
+			w.asOwner(end)
+		}
 		w.want(Done, end)
 		w.want(NotFound, w.checkDevice(id, challenge))
 	}
@@ -105,8 +108,8 @@ func full(t testing.TB) *world {
 	w := holder(t, "phone", "mac", "old")
 	w.policy.AllowAppPasswords = true
 	w.want(Done, w.enrolKind(Authenticator, "app"))
-	w.want(Done, w.createAppPassword("mail", "right"))
 	w.verified("s1")
+	w.want(Done, citing("s1", w.createAppPassword("mail", "right")))
 	w.want(Done, w.trustBrowser("b1", "pc", "s1"))
 	w.verified("at hand")
 	w.want(Done, w.begin("open"))
@@ -130,7 +133,7 @@ func TestAChangedPassword(t *testing.T) {
 	w.want(StepUp, w.another("new", "s1")) // it was obtained with the old password
 
 	w = full(t)
-	w.want(NotFound, w.changePassword(ChangePassword{Security: true, Device: "stranger"}))
+	w.want(NotFound, w.changePassword(ChangePassword{Security: true, Device: "stranger", SignIn: "at hand"}))
 	w.want(Accepted, w.verifyAppPassword("right")) // and nothing was done
 	notices := len(w.notices)
 	w.want(Done, w.changePassword(ChangePassword{Security: true, Device: "mac", SignIn: "at hand"}))
@@ -167,7 +170,7 @@ func TestAChangedPassword(t *testing.T) {
 	}
 
 	w = full(t)
-	w.want(Done, w.changePassword(ChangePassword{Security: true})) // somewhere else
+	w.want(Done, w.changePassword(ChangePassword{Security: true, FollowsReset: true})) // somewhere else
 	if len(w.state.Credentials) != 1 || len(w.state.SignIns) != 1 {
 		t.Errorf("left: %+v, %+v", w.state.Credentials, w.state.SignIns)
 	}
@@ -237,9 +240,9 @@ func TestAnotherDeviceNeedsASecondFactor(t *testing.T) {
 	c = w.command()
 	c.Protect = &Protect{Own: "phone", Link: make([]byte, LinkSize)}
 	w.want(Done, c)
-	w.want(Done, w.remove("phone"))
+	w.want(Done, w.asOwner(w.remove("phone")))
 	w.want(StepUp, guarded(w, "mine", ""))
-	w.want(Done, w.changePassword(ChangePassword{Security: true}))
+	w.want(Done, w.asOwner(w.changePassword(ChangePassword{Security: true})))
 	w.want(StepUp, guarded(w, "mine", ""))
 }
 

@@ -31,16 +31,23 @@ func (w *world) addPasskey(id, signIn string, k *passkeytest.Key) *Command {
 	})
 }
 
-// signAndRemove adds the passkey "blue", has it sign the sign-in "s2" for an action, and removes it with that step-up.
+// signAndRemove adds the passkey "blue", has it sign the sign-in "s2" for an action, and removes it. That sign-in is the
+// step-up, unless it is for another change.
 func (w *world) signAndRemove(action string) {
 	thief := passkeytest.New(passkeytest.Ed25519, "thief")
+	w.want(Done, w.device("phone"))
 	w.want(Done, w.addPasskey("blue", "s1", thief))
 
 	r := thief.Get(rpID, origin, w.challenged("s2", action))
 	w.want(Accepted, w.commandOf(func(c *Command) {
 		c.VerifyPasskey = &VerifyPasskey{SignIn: "s2", Handle: r.ID, ClientData: r.ClientDataJSON, AuthenticatorData: r.AuthenticatorData, Signature: r.Signature}
 	}))
-	w.want(Done, w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "blue", SignIn: "s2"} }))
+
+	removal := citing("s2", w.remove("blue"))
+	if action != "" {
+		w.asOwner(removal)
+	}
+	w.want(Done, removal)
 }
 
 // Before keys only is on, a node signs its end with a key of its own. It removes that key, and gives the owner's new one the same id.

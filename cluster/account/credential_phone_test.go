@@ -31,17 +31,18 @@ func TestPhones(t *testing.T) {
 	}
 	w.want(Exists, w.verifyPhone("p1", true))
 	w.want(Exists, w.sendPhone("p1"))
-	w.want(LastPhone, w.removePhone("p1"))
+	w.want(Done, w.protect("phone")) // which needs a phone
+	w.want(LastPhone, w.asOwner(w.removePhone("p1")))
 	w.want(Done, w.addPhone("p2", "+14155550102"))
-	w.want(LastPhone, w.removePhone("p1"))
+	w.want(LastPhone, w.asOwner(w.removePhone("p1")))
 	w.want(Done, w.removePhone("p2")) // pending
 	w.phone("p3", "+14155550103")
-	w.want(Done, w.removePhone("p1"))
+	w.want(Done, w.asOwner(w.removePhone("p1")))
 	if n := w.last(); n.Kind != NoticePhoneRemoved || n.Phone != "p1" {
 		t.Errorf("told: %+v", n)
 	}
 	w.want(NotFound, w.removePhone("p1"))
-	w.want(LastPhone, w.removePhone("p3"))
+	w.want(LastPhone, w.asOwner(w.removePhone("p3")))
 }
 
 // Nobody is told of a number that is only pending. So it must not be a way in when the proof is long over.
@@ -66,7 +67,7 @@ func TestAPendingPhoneEndsWithItsProof(t *testing.T) {
 	again.AddPhone.Guarded, again.AddPhone.SignIn = true, "s1"
 	w.want(Exists, again)
 	w.want(Done, w.sendPhone("p1"))
-	w.want(Done, w.changePassword(ChangePassword{Security: true, Device: "phone"}))
+	w.want(Done, w.asOwner(w.changePassword(ChangePassword{Security: true, Device: "phone"})))
 	w.want(NotFound, w.verifyPhone("p1", true))
 }
 
@@ -109,7 +110,7 @@ func TestRemovingIsTold(t *testing.T) {
 		w.want(Done, w.addPhone("pending", "+14155550104"))
 		w.policy.TellPhones, w.policy.Gateway, w.policy.NoticesFull = x.tell, x.gateway, x.full
 		before, at := len(w.notices), w.now
-		w.want(Done, w.removePhone("p2"))
+		w.want(Done, w.asOwner(w.removePhone("p2")))
 		var told []string
 		ids := map[string]bool{}
 		for _, n := range w.notices[before:] {
@@ -314,7 +315,7 @@ func TestSendsAreLimited(t *testing.T) {
 		t.Errorf("the sixth to a number within an hour is heard at %d", r.RetryAt-begun)
 	}
 	// Removing it and adding it again gives nothing.
-	w.want(Done, w.removePhone("p1"))
+	w.want(Done, w.asOwner(w.removePhone("p1")))
 	w.want(Done, w.addPhone("p1 again", "+14155550101"))
 	w.want(TooSoon, w.sendPhone("p1 again"))
 	for range 3 {

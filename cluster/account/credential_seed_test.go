@@ -107,14 +107,15 @@ func TestRemove(t *testing.T) {
 	w := ann(t, "phone", "pad")
 	keys := w.state.Keys
 	old := w.verify(w.current("phone"))
-	if r := w.want(Done, w.remove("phone")); r.Credential != "phone" {
+	if r := w.want(Done, w.asOwner(w.remove("phone"))); r.Credential != "phone" {
 		t.Errorf("removed %q", r.Credential)
 	}
 	w.want(Stale, old)
 	w.want(Wrong, w.verify(w.current("phone"))) // dead at once
 	w.want(NotFound, w.remove("phone"))
 	w.want(Accepted, w.verify(w.current("pad")))
-	w.waitAndApply(w.remove("pad"))
+	w.want(LastFactor, w.asOwner(w.remove("pad")))
+	w.want(Done, w.asOwner(w.turnOff(TurnOff{})))
 	if w.state.Keys != keys+2 {
 		t.Errorf("Keys went from %d to %d", keys, w.state.Keys)
 	}

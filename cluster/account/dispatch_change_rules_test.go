@@ -2,12 +2,6 @@ package account
 
 import "testing"
 
-func TestRemovalOfAFactorNeedsAStepUpUnderChangeRules(t *testing.T) {
-	w := ann(t, "phone", "tablet")
-	w.policy.EnforceStepUps = true
-	w.want(StepUp, w.remove("tablet"))
-}
-
 func TestRemovalLeavesAWorkingFactor(t *testing.T) {
 	var (
 		app, other = Credential{ID: "app"}, Credential{ID: "other"}
@@ -52,7 +46,6 @@ func TestRemovalLeavesAWorkingFactor(t *testing.T) {
 
 func TestRecoveryWorksUnderChangeRules(t *testing.T) {
 	w := newManagedWorld(t)
-	w.policy.EnforceStepUps = true
 	w.suspend("phone", false)
 
 	w.want(Done, w.recover("r1"))
@@ -67,6 +60,5 @@ func TestLinkTurnsProtectionOffUnderChangeRules(t *testing.T) {
 	w.phone("mobile", "+14155550101")
 	w.want(Done, w.protect("phone"))
 
-	w.policy.EnforceStepUps = true
 	w.want(Done, w.undo(true))
 }

@@ -64,9 +64,9 @@ func TestRequestConflict(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 	}
-	w.want(Done, w.with(requestID(2), w.remove("pad")))
+	w.want(Done, w.with(requestID(2), w.asOwner(w.remove("pad"))))
 	w.want(Conflict, w.with(requestID(2), w.remove("phone")))
-	w.want(Done, w.with(requestID(2), w.remove("pad")))
+	w.want(Done, w.with(requestID(2), citing(ownersSignIn, w.remove("pad"))))
 
 	// A retry of an enrolment brings a new id and a new seed; another device brings another key.
 	w.want(Done, w.with(requestID(3), w.enrol("desk", totp6)))

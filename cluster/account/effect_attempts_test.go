@@ -107,7 +107,7 @@ func (w *world) guessAgainWithoutTheDevice(want Outcome) {
 	for w.apply(w.enter("s1")).Outcome == Wrong {
 	}
 
-	w.want(Done, w.remove("phone"))
+	w.want(Done, w.asOwner(w.remove("phone")))
 	w.want(want, w.enter("s1"))
 }
 
@@ -212,14 +212,14 @@ func TestCredentialsDoNotUnlock(t *testing.T) {
 			t.Fatal("not locked")
 		}
 		w.want(Done, w.enrol("desk", totp8))
-		w.want(Done, w.remove("pad"))
+		w.want(Done, w.asOwner(w.remove("pad")))
 		if r := w.want(Locked, w.verify(w.current("phone"))); r.RetryAt != retryAt {
 			t.Errorf("locked until %d, before until %d", r.RetryAt, retryAt)
 		}
-		w.want(Done, w.remove("phone"))
+		w.want(Done, w.asOwner(w.remove("phone")))
 		w.want(Locked, w.verify(Match{"desk", w.step()}))
 		// Binding anew is the way out.
-		w.waitAndApply(w.remove("desk"))
+		w.waitAndApply(w.turnOff(TurnOff{WithoutOwner: true}))
 		w.want(Done, w.enrol("new", totp6))
 		w.want(Accepted, w.verify(w.current("new")))
 	}
@@ -233,7 +233,7 @@ func TestDelaysGoOn(t *testing.T) {
 	}
 	w.guess() // 7,500, and a second would be too much
 	for i := range 24 {
-		w.want(Done, w.remove(fmt.Sprint(i)))
+		w.want(Done, w.asOwner(w.remove(fmt.Sprint(i))))
 	}
 	for _, delay := range []Time{minute, 2 * minute, 4 * minute} {
 		w.now += delay - 1

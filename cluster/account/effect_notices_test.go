@@ -15,7 +15,7 @@ func TestNothingButTheNotice(t *testing.T) {
 	w.want(Full, w.send("s1", "p1"))
 	w.want(Full, w.sendPhone("p2"))
 	w.want(Done, w.decide("s1", "phone", false))
-	w.want(Done, w.remove("phone"))
+	w.want(Done, w.asOwner(w.remove("phone")))
 	w.policy.NoticesFull, w.policy.Gateway = false, false
 	w.want(Done, w.begin("s2"))
 	w.want(RefusedByPolicy, w.send("s2", "p1"))

@@ -144,7 +144,7 @@ func TestDecisionsThatDontCount(t *testing.T) {
 	if w.live("s1", "device/phone") != code || w.state.Channels.Made != made || len(w.notices) != notices {
 		t.Error("a replay had an effect")
 	}
-	w.want(Done, w.remove("phone"))
+	w.want(Done, w.asOwner(w.remove("phone")))
 	w.want(NotFound, allow)
 	w.is("s1", SignInBegun)
 	w.want(Wrong, w.enter("s1", code))

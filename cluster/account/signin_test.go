@@ -326,6 +326,7 @@ func TestPurposes(t *testing.T) {
 func TestResetsTakeNoPlaceOfSignIns(t *testing.T) {
 	w := holder(t, "phone")
 	w.phone("p1", "+14155550101")
+	w.now += day // its confirmation is a sign-in too
 	reset := func(id string) *Command {
 		c := w.begin(id)
 		c.Begin.Purpose = ForPasswordReset

@@ -308,7 +308,7 @@ func TestEntries(t *testing.T) {
 	c := w.verifyWithMAC()
 	c.Request = requestID(9)
 	w.want(Wrong, c)
-	w.want(Done, w.remove("phone"))
+	w.want(Done, w.asOwner(w.remove("phone")))
 	who := `"tenant":"acme","account":"` + Pseudonym(w.state.Salt, "acme", "ann") +
 		`","actor":"spiffe://strongroom.example/frontend/acme/web","request":"`
 	for i, want := range []string{

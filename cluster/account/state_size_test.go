@@ -22,6 +22,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 		ID: id, Nonce: zeros(NonceSize), Begun: at, Expires: at, Own: id, Enrols: true, Device: NewDevice{text, text, text, text, text},
 		LimitingRules: slices.Repeat([]string{id[:maxRuleName]}, len(ruleMethods)),
 		Service:       text, Place: Place{Label: text}, Codes: slices.Repeat([]LiveCode{{DeviceChannel(id), 1000}}, MaxLive),
+		Client: 1 << 63, FirstClick: FirstClick{zeros(RepeatSize), requestID(1), 1 << 63},
 		Challenge: &Challenge{id[:32], zeros(32), actionRemove, zeros(32), true, true, text}, Called: slices.Repeat([]string{id}, MaxSendsPerSignIn),
 	}}, MaxSignIns+MaxResets)
 	s.Refused.Unlogged = UnloggedRefusals{at, 1 << 31, 1 << 31, text}

@@ -5,6 +5,7 @@ import (
 	"crypto"
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// logModule is a module that has the log key of a node and nothing else.
+// logModule is a module that has the log key of a node, a stand-in for the pepper, and nothing else.
 type logModule struct {
 	node.Module
 	id string
@@ -27,6 +28,15 @@ type logModule struct {
 
 func (m logModule) Signer(context.Context, hsm.KeyName) (crypto.Signer, error) {
 	return stateKey(m.id), nil
+}
+
+// Pepper is for the key of permits, which each node derives at its start.
+func (logModule) Pepper(_ context.Context, messages [][]byte) (macs [][]byte, _ error) {
+	for _, message := range messages {
+		sum := sha256.Sum256(message)
+		macs = append(macs, sum[:])
+	}
+	return macs, nil
 }
 
 func (logModule) InstallClusterKeys(context.Context, []hsm.SealedKey) error { return nil }

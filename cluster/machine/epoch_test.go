@@ -226,7 +226,7 @@ func TestARestoreBringsNoFormerSafeBack(t *testing.T) {
 func deleteAfterRestore(t *testing.T, level uint32) string {
 	m, c := lostAtLevel(t, level)
 	m.enrol(t, "ann", 1)
-	remove := &account.Command{Time: 2, Tenant: "acme", Account: "ann", Strict: true, Delete: &account.Delete{}}
+	remove := &account.Command{Time: 2, Tenant: "acme", Account: "ann", Strict: true, Delete: deletionBySupport(level)}
 	must(new(Machine).Apply(m, EncodeAccount(remove))).Finish(0)
 
 	act := BeginEpoch{

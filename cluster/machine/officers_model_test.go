@@ -111,6 +111,21 @@ func (h *approvalHistory) propose() {
 	}
 }
 
+// resume lifts a suspension of an officer's account, or of a credential. That would need a step-up or a proposal of its
+// own, so this stores the decision that the proposal would get.
+func (h *approvalHistory) resume(officer, credential string) {
+	cmd := &account.Command{Time: 1, Tenant: "acme", Account: officer, Resume: &account.Resume{}}
+	if credential != "" {
+		cmd.Resume.Credentials = []string{credential}
+	}
+
+	decision := must(State{h.state}.Decide(cmd))
+	if decision.Result.Outcome != account.Done {
+		h.t.Fatalf("resuming %s is %v", officer, decision.Result.Outcome)
+	}
+	h.state.Set(accountKey("acme", officer), account.EncodeState(decision.Next))
+}
+
 // endProofs ends the earlier proofs of an officer's passkey, in one of the ways that do so.
 func (h *approvalHistory) endProofs(officer string) {
 	if h.barred[officer] {
@@ -130,7 +145,7 @@ func (h *approvalHistory) endProofs(officer string) {
 		h.barred[officer] = true
 	case 1:
 		send(account.Command{Suspend: &account.Suspend{Credential: suspended}})
-		send(account.Command{Suspend: &account.Suspend{Credential: suspended, Lift: true}})
+		h.resume(officer, suspended)
 	case 2:
 		cause = "a loss"
 		send(account.Command{Lose: &account.Lose{Device: "key"}})

@@ -17,11 +17,16 @@ import (
 
 // An attacker on one node can't change the records of others.
 
+// deletionBySupport is how a node at that level proposes a deletion that the owner hasn't agreed to.
+func deletionBySupport(level uint32) *account.Delete {
+	return &account.Delete{WithoutOwner: level >= account.LevelPermits}
+}
+
 // deleteWithoutStrict deletes an account with a factor by a command without Strict, as the first releases made them.
 func deleteWithoutStrict(t *testing.T, level uint32) string {
 	m, _ := foundedAtLevel(t, level)
 	m.enrol(t, "ann", 1)
-	result := m.run(t, func(c *account.Command) { c.Delete = &account.Delete{} })
+	result := m.run(t, func(c *account.Command) { c.Delete = deletionBySupport(level) })
 	return fmt.Sprintf("%v, %d left", result.Outcome, m.count(accountPrefix))
 }
 
@@ -190,7 +195,7 @@ func TestTheLongestIDStopsNoNode(t *testing.T) {
 	}
 	got := m.run(t, func(c *account.Command) {
 		c.Time, c.Request = s.Time, account.RequestID{1}
-		c.Enter = &account.Enter{SignIn: "s1", Keys: s.Keys, Made: s.Channels.Made, Evaluated: true, Codes: s.SignIns[0].Codes}
+		c.Enter = &account.Enter{SignIn: "s1", Keys: s.Keys, Made: s.Channels.Made, Evaluated: true, Codes: s.SignIn("s1").Codes}
 	})
 	if _, err := (State{m}).Account("acme", "ann"); err != nil || got.Outcome != account.Accepted {
 		t.Errorf("%v, and reading the account gives %v", got.Outcome, err)

@@ -194,7 +194,7 @@ func overflowOutbox(t *testing.T, level uint32) string {
 	m.setLevel(level)
 	m.apply(t, Command{SetWebhook: &SetWebhook{"acme", ToGateway, Webhook{URL: "https://sms.example", Version: 1}}})
 	m.addDeviceAndPhone(t)
-	m.run(t, func(c *account.Command) { c.Delete = &account.Delete{} })
+	m.run(t, func(c *account.Command) { c.Delete = deletionBySupport(level) })
 
 	m.setBacklog(t, 2*maxPending)
 	for range 4 {
@@ -388,8 +388,8 @@ func TestAFullOutboxStartsNoRemoval(t *testing.T) {
 		head.Waiting[ToFrontend] = x.waiting
 		m.Set([]byte(headPrefix+"acme"), Encode(head))
 		for name, remove := range map[string]func(*account.Command){
-			"account": func(c *account.Command) { c.Delete, c.Strict = &account.Delete{}, true },
-			"device":  func(c *account.Command) { c.Remove, c.Strict = &account.Remove{Credential: "mac"}, true },
+			"account": func(c *account.Command) { c.Delete = &account.Delete{WithoutOwner: true} },
+			"factors": func(c *account.Command) { c.TurnOff = &account.TurnOff{WithoutOwner: true} },
 		} {
 			if r := m.run(t, remove); r.Outcome != x.want {
 				t.Errorf("with %d notices, removing the %s: %v, want %v", x.waiting, name, r.Outcome, x.want)

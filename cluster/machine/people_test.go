@@ -92,7 +92,7 @@ func (h *peopleHistory) step() {
 // account with a factor waits even with open enrolment.
 func (h *peopleHistory) deleteAccount(name string) {
 	before := must(State{h.state}.Account("acme", name))
-	outcome := h.send(name, account.Command{Delete: &account.Delete{}})
+	outcome := h.send(name, account.Command{Delete: &account.Delete{WithoutOwner: true}})
 	if before == nil || before.Person.ID == "" {
 		return
 	}
