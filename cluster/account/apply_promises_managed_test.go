@@ -168,6 +168,25 @@ func (e *employee) checkTheft(x transition) {
 	}
 }
 
+// addWithStepUp signs in with a seed that works, if there is one, and adds a credential.
+func (e *employee) addWithStepUp(rt *rapid.T) {
+	e.now += 30 * second
+	h, signIn := e.plain(e.name), e.id("s")
+	working := copyWithout(h.s.Credentials, func(seed Credential) bool { return !h.s.canProve(seed.ID) })
+	if len(working) == 0 {
+		return
+	}
+
+	h.c.Begin = &Begin{SignIn: signIn, Nonce: e.secret(NonceSize), Purpose: ForChange}
+	e.deliver(h.c)
+	h = e.plain(e.name)
+	h.enterRightCode(signIn, working[0].ID)
+	e.deliver(h.c)
+
+	h = e.hand(rt, e.name)
+	e.deliver(citing(signIn, generators[h.one("CreateAppPassword", "Enrol")](h)))
+}
+
 // TestPromisesOfManagedAccounts mixes invitations, resets and leavers with all other commands of TestPromises.
 func TestPromisesOfManagedAccounts(t *testing.T) {
 	tally := map[string]int{}
@@ -221,12 +240,10 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 			},
 			"report a theft": func(rt *rapid.T) {
 				send(rt, func(h *hand) { h.c.Suspend = &Suspend{Credentials: []string{h.credential()}, Stolen: true} })
-
-				signIn := e.id("s")
-				e.now += 30 * second
-				send(rt, func(h *hand) { h.c.Begin = &Begin{SignIn: signIn, Nonce: e.secret(NonceSize), Purpose: ForChange} })
-				send(rt, func(h *hand) { h.enterRightCode(signIn, h.credential()) })
-				send(rt, func(h *hand) { citing(signIn, generators[h.one("CreateAppPassword", "Enrol")](h)) })
+				e.addWithStepUp(rt)
+				if rapid.Bool().Draw(rt, "officers reset it") {
+					send(rt, func(h *hand) { h.c.Reset = &Reset{Invitation: token(), Credentials: []string{h.credential()}} })
+				}
 			},
 			"invite to add": func(rt *rapid.T) {
 				send(rt, func(h *hand) { h.c.InviteToAdd = &InviteToAdd{Invitation: token()} })
