@@ -14,6 +14,7 @@ import (
 // PasskeyRequest asks for the options with which a browser uses or creates a passkey.
 type PasskeyRequest struct {
 	// 16 to 64 random bytes that you drew for this sign-in. The challenge covers them, so no earlier receipt fits it.
+	// Leave it out if you call the agent: it then checks the challenge and the receipt for you.
 	Random []byte `json:"random,omitzero" maxLength:"88"`
 	// With the purpose change: the one change that the passkey's signature allows.
 	Change *PasskeyChange `json:"change,omitzero"`
@@ -44,7 +45,8 @@ type PasskeyChange struct {
 	Response string `json:"response,omitzero" maxLength:"32768"`
 }
 
-// PasskeyOptions are for the browser. Compute the challenge yourself, and reject options that have another one.
+// PasskeyOptions are for the browser. Unless the agent has checked them, compute the challenge yourself, and reject
+// options that have another one.
 type PasskeyOptions struct {
 	Tenant string `json:"tenant" example:"acme"`
 	// The name under which the account is stored. Only the policy fold_names makes it differ from the one that you sent.
@@ -113,7 +115,7 @@ type PasskeySelection struct {
 // NewPasskey is a passkey that a browser has created.
 type NewPasskey struct {
 	// The sign-in whose options the browser got. It needn't be finished, and serves for one passkey.
-	SignIn string `json:"sign_in" minLength:"1" maxLength:"64"`
+	SignIn string `json:"sign_in" minLength:"1" maxLength:"128"`
 	// The result of navigator.credentials.create as JSON, with its bytes in base64url. See "The response" in webauthn.md.
 	Response string `json:"response" minLength:"1" maxLength:"32768"`
 }
@@ -213,6 +215,13 @@ func (c *PasskeyChange) Subject() (string, error) {
 	return hex.EncodeToString(sum[:]), err
 }
 
+// BareSignInID returns a sign-in's id as challenges, receipts, notices and lists have it. The client that began the
+// sign-in can get a longer one, with a secret or the agent's notes after a dot.
+func BareSignInID(id string) string {
+	bare, _, _ := strings.Cut(id, ".")
+	return bare
+}
+
 // PasskeyChallenge computes the challenge of a sign-in from the request that began it, and the id and the serial in the response.
 // A browser doesn't show what a passkey signs. So compare it with the options: otherwise one node could have the user
 // sign something else. testdata/passkey-challenge.json has examples.
@@ -227,8 +236,15 @@ func PasskeyChallenge(tenant, account, signIn string, begun *NewSignIn, serial s
 			return nil, err
 		}
 	}
+
+	defaultPurpose := PurposeDevice
+	if begun.Mark != nil {
+		defaultPurpose = PurposeBrowser
+	}
+	purpose := cmp.Or(begun.Purpose, defaultPurpose)
+
 	parts := []string{
-		"strongroom/passkey-challenge/v1", tenant, account, signIn, cmp.Or(begun.Purpose, PurposeDevice), action, subject,
+		"strongroom/passkey-challenge/v1", tenant, account, BareSignInID(signIn), purpose, action, subject,
 		string(begun.Passkey.Random), serial,
 	}
 	if begun.Passkey.Origin != "" {

@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"bytes"
 	"encoding/base64"
 	"os"
 	"testing"
@@ -27,6 +28,15 @@ func TestPasskeyChallengeIsThatOfTheGoldenFile(t *testing.T) {
 		if got := base64.RawURLEncoding.EncodeToString(challenge); err != nil || got != x.Challenge {
 			t.Errorf("%s: %s, %v; want %s", x.About, got, err, x.Challenge)
 		}
+	}
+}
+
+func TestPasskeyChallengeOfASignInWithAMarkHasTheBareIDAndThePurposeBrowser(t *testing.T) {
+	passkey := &wire.PasskeyRequest{}
+	want, _ := wire.PasskeyChallenge("acme", "ann", "id", &wire.NewSignIn{Purpose: wire.PurposeBrowser, Passkey: passkey}, "0")
+	got, err := wire.PasskeyChallenge("acme", "ann", "id.secret", &wire.NewSignIn{Mark: new(""), Passkey: passkey}, "0")
+	if err != nil || !bytes.Equal(got, want) {
+		t.Errorf("got %x, %v; want %x", got, err, want)
 	}
 }
 

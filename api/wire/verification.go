@@ -121,7 +121,7 @@ type Verification struct {
 	// The new device received the text message itself, and signed that with the key in trust. Nothing has to be typed.
 	TextProof *Signed `json:"text_proof,omitzero"`
 	// The sign-in that this proof finishes.
-	SignIn string `json:"sign_in,omitzero" minLength:"1" maxLength:"64" example:"mfzgk5dfon2gs3th"`
+	SignIn string `json:"sign_in,omitzero" minLength:"1" maxLength:"128" example:"mfzgk5dfon2gs3th"`
 	// Remember this browser, so that its next sign-ins need no code. If that isn't possible, the answer lacks remembered.
 	Remember bool `json:"remember,omitzero"`
 	// Only the codes of this credential count.
@@ -179,7 +179,7 @@ type CodeRequest struct {
 	// Default: text.
 	Channel string `json:"channel,omitzero" enum:"text,voice"`
 	// The sign-in that the code is for.
-	SignIn string `json:"sign_in,omitzero" maxLength:"64" example:"mfzgk5dfon2gs3th"`
+	SignIn string `json:"sign_in,omitzero" maxLength:"128" example:"mfzgk5dfon2gs3th"`
 	// The recovery that the code is for.
 	Recovery string `json:"recovery,omitzero" maxLength:"64"`
 	// The language in which the user has asked, as a BCP 47 tag. The gateway gets it.
