@@ -33,6 +33,7 @@ type call struct {
 	hasIdempotencyKey bool          // it has an Idempotency-Key, so that a repetition has no second effect
 	unsafeToRepeat    bool          // a repetition would have a second effect
 	endsIfBusy        bool          // no second round begins if the nodes' TPMs are busy
+	isForwarded       bool          // it is another program's request
 	extraWait         time.Duration // how long a node may wait before it answers
 	header            http.Header   // replaces what the call would send by itself
 	lastAnswer        *RawAnswer    // gets each whole answer of a node; may be nil
@@ -221,7 +222,8 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 		if unknown == nil && k.endsIfBusy && r.isClusterBusy() {
 			return nil, r.addOverload(exhaustedError(nil, failure.err, nil))
 		}
-		if unknown != nil && k.unsafeToRepeat || !r.waitForRetry(ctx, failure.permanent) {
+		isLastAttempt := c.config.Agent != nil || (unknown != nil && k.unsafeToRepeat) // an agent has tried all nodes
+		if isLastAttempt || !r.waitForRetry(ctx, failure.permanent) {
 			return nil, r.addOverload(exhaustedError(unknown, cause, ctx.Err()))
 		}
 	}
@@ -301,7 +303,7 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	if ctx.Value(evenIfSuspendedContext{}) != nil {
 		r.Header[wire.EvenIfSuspendedHeader] = []string{"true"}
 	}
-	if c.config.KnownAccountsOnly && k.header == nil { // a forwarded request says that for itself
+	if c.config.KnownAccountsOnly && !k.isForwarded { // a forwarded request says that for itself
 		r.Header[wire.KnownAccountsOnlyHeader] = []string{"true"}
 	}
 	r.Header["User-Agent"] = []string{userAgent}

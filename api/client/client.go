@@ -10,7 +10,8 @@
 // done. [ErrUnknownOutcome] means that it may have been done: call again with the same key (see [WithIdempotencyKey]),
 // and never tell the person that the code was wrong.
 //
-// Name each account by your user's id, which never changes. Let a person in only if [IsSignedIn] says so.
+// Name each account by your user's id, which never changes. Let a user in only with the Permit of an answer, and call
+// [Client.CheckPermit] for each of their requests. Keep the Mark with the user, and Remembered in a cookie.
 //
 // The package logs nothing. Codes, URIs and tokens have a type that doesn't print.
 package client
@@ -49,14 +50,16 @@ var (
 	ErrOverloaded = errors.New("the cluster's TPMs are overloaded")
 )
 
-// Config configures a Client. Nodes and TLS are required.
+// Config configures a Client. It needs Nodes and TLS, or Agent.
 type Config struct {
+	// Agent sends all calls to an agent on this machine, which has the key. It offers only what front-ends need.
+	Agent *Agent
 	// Nodes are the nodes' API addresses, host:port, best first.
 	Nodes []string
 	// TLS has the client's certificate, and the cluster's authority as RootCAs. Operators get their certificate from NewSession.
 	// The client always sets MinVersion to TLS 1.3. If the RootCAs are those of a Folder, it reads authority.pem again when that changes.
 	TLS *tls.Config
-	// Timeout bounds a call whose context has no deadline; 0: 10 s.
+	// Timeout bounds a call whose context has no deadline; 0: 10 s, or 20 s with Agent.
 	Timeout time.Duration
 	// AttemptTimeout bounds one attempt on one node, so that a node that hangs leaves time for another; 0: 3 s. An attempt that
 	// waits for a receipt has 3 s more, and an enrolment 7 s. If a node doesn't answer pings, the client tries the next
@@ -73,6 +76,22 @@ type Config struct {
 // Validate reports everything that is wrong.
 func (c Config) Validate() error {
 	var errs []error
+	switch {
+	case c.Agent == nil:
+		errs = c.validateNodes()
+	case len(c.Nodes) > 0 || c.TLS != nil:
+		errs = append(errs, errors.New("agent: can't be combined with nodes or TLS"))
+	default:
+		errs = append(errs, c.Agent.validate())
+	}
+
+	if c.Timeout < 0 || c.AttemptTimeout < 0 {
+		errs = append(errs, errors.New("timeouts: must not be negative"))
+	}
+	return errors.Join(errs...)
+}
+
+func (c Config) validateNodes() (errs []error) {
 	if len(c.Nodes) == 0 {
 		errs = append(errs, errors.New("nodes: at least one is required"))
 	}
@@ -85,10 +104,7 @@ func (c Config) Validate() error {
 	if c.TLS == nil {
 		errs = append(errs, errors.New("TLS: is required"))
 	}
-	if c.Timeout < 0 || c.AttemptTimeout < 0 {
-		errs = append(errs, errors.New("timeouts: must not be negative"))
-	}
-	return errors.Join(errs...)
+	return errs
 }
 
 // Client calls one cluster. It is safe for concurrent use.
@@ -112,6 +128,13 @@ func New(c Config) (*Client, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("making a client: %w", err)
 	}
+
+	if c.Agent != nil { // it takes the place of the only node
+		c.Agent, c.Nodes, c.TLS = new(*c.Agent), []string{c.Agent.host()}, &tls.Config{}
+		c.Timeout = cmp.Or(c.Timeout, agentTimeout)
+		c.AttemptTimeout = cmp.Or(c.AttemptTimeout, c.Timeout)
+	}
+
 	config := c.TLS.Clone()
 	config.MinVersion = tls.VersionTLS13
 	client := &Client{
@@ -142,8 +165,8 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 
 type stepUpContext struct{}
 
-// WithStepUp makes the calls with the context present a fresh second factor: a sign-in with the purpose change, that a
-// code has just finished.
+// WithStepUp sends the user's permit with the changes that are made with the context. After the problem step-up, get a
+// fresh one from a sign-in with the purpose change. The id of such a sign-in works too, once it is finished.
 func WithStepUp(ctx context.Context, signIn string) context.Context {
 	return context.WithValue(ctx, stepUpContext{}, signIn)
 }

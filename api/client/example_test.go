@@ -1,8 +1,8 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log"
 
@@ -32,70 +32,52 @@ func ExampleNew() {
 	go folder.KeepRenewed(ctx, c, func(err error) { log.Print("renewing the key: ", err) })
 }
 
-// Four calls sign a person in on a new device. The front-end has checked the password before.
+// Two calls sign a user in, and one checks each later request. The front-end has checked the password before.
 func Example() {
 	c, end := cluster()
 	defer end()
 	ctx := context.Background()
 	const userID = "u-1042" // not the login, which can change
-	const isEnrolled = true // your own record, which outlasts a restore of the cluster
+	mark := ""              // stored with the user
 
-	switch verdict, err := c.ReadVerdict(ctx, userID, isEnrolled); {
-	case err != nil:
-		log.Fatal(err)
-	case verdict == wire.VerdictPasswordIsEnough:
-		fmt.Println("welcome")
-		return
-	case verdict == wire.VerdictRefuse:
-		fmt.Println("ask for help")
-		return
-	}
-
-	// The trusted devices ask their owner.
-	signIn, err := c.BeginSignIn(ctx, userID, wire.NewSignIn{
-		Address: "203.0.113.7", Device: &wire.Device{Kind: "computer", Name: "Alice's new Mac"},
-	})
+	signIn, err := c.BeginSignIn(ctx, userID, wire.NewSignIn{Mark: &mark, Address: "203.0.113.7"})
 	if err != nil {
-		log.Fatal(err)
+		log.Fatal(err) // such as the problem suspended
 	}
+	permit, mark := signIn.Permit, cmp.Or(signIn.Mark, mark)
 
-	// Optional: wait until the owner taps Allow, and show the field for the code meanwhile.
-	signIn, err = c.GetSignIn(ctx, userID, signIn.ID, wire.SignInQuery{Wait: 30})
-	if err != nil {
-		log.Fatal(err)
+	if permit.IsZero() { // the user types a code
+		answer, err := c.Verify(ctx, userID, wire.Verification{SignIn: signIn.ID, Code: wire.NewSecret("392886")})
+		if err != nil {
+			log.Fatal(err) // never say that the code was wrong
+		}
+		if answer.Permit.IsZero() {
+			fmt.Println("refused:", answer.Outcome)
+			return
+		}
+		permit, mark = answer.Permit, cmp.Or(answer.Mark, mark)
 	}
-	fmt.Println("the owner's decision:", signIn.State)
+	fmt.Println("store", mark)
 
-	// The person types the code that the device shows.
-	answer, err := c.Verify(ctx, userID, wire.Verification{SignIn: signIn.ID, Code: wire.NewSecret("392886")})
-	switch {
-	case errors.Is(err, client.ErrUnavailable):
-		fmt.Println("try again in a moment") // nothing was done
-	case errors.Is(err, client.ErrUnknownOutcome):
-		fmt.Println("something went wrong, try again") // never say that the code was wrong
-	case client.IsRejection(err):
-		fmt.Println("wrong code") // a typo, such as five digits
-	case err != nil:
-		log.Fatal(err)
-	case client.IsSignedIn(answer):
+	switch err := c.CheckPermit(ctx, userID, wire.PermitCheck{Permit: permit}); {
+	case err == nil:
 		fmt.Println("welcome")
-	case answer.Outcome == wire.Locked && !answer.RetryAt.IsZero():
-		fmt.Println("too many attempts, try again at", answer.RetryAt)
+	case wire.ProblemName(err) == "permit-ended":
+		fmt.Println("sign in again")
 	default:
-		fmt.Println("wrong code")
+		fmt.Println("try again in a moment")
 	}
 	// Output:
-	// the owner's decision: allowed
+	// store mark.AAAA
 	// welcome
 }
 
 // cluster is a node that answers a sign-in.
 func cluster() (c *client.Client, end func()) {
 	n := serve(
-		says(200, wire.Account{Verdict: wire.VerdictSecondFactorNeeded}),
-		says(201, wire.SignIn{ID: "mfzgk5dfon2gs3th", State: wire.SignInOpen, Devices: true}),
-		says(200, wire.SignIn{ID: "mfzgk5dfon2gs3th", State: wire.SignInAllowed, Devices: true}),
-		says(200, wire.Answer{Outcome: wire.Accepted, Proof: &wire.Proof{Purpose: wire.PurposeDevice}}),
+		says(201, wire.SignIn{ID: "mfzgk5dfon2gs3th", State: wire.SignInOpen}),
+		says(200, map[string]string{"outcome": wire.Accepted, "permit": "permit.AAAA", "mark": "mark.AAAA"}),
+		says(204, nil),
 	)
 	c, err := client.New(client.Config{Nodes: []string{n.addr()}, TLS: n.trust()})
 	if err != nil {

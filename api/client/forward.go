@@ -35,7 +35,10 @@ const maxPollSeconds = 30
 // an Idempotency-Key. An error means that no node has decided. Unless it is ErrUnavailable, the request may have been done.
 // If the nodes' TPMs are busy, it asks each node once, so that the other program learns it quickly.
 func (c *Client) Forward(ctx context.Context, r RawRequest) (*RawAnswer, error) {
-	k := call{method: r.Method, path: r.URL.RequestURI(), header: r.Header, lastAnswer: &RawAnswer{}, endsIfBusy: true}
+	k := call{
+		method: r.Method, path: r.URL.RequestURI(), header: r.Header, lastAnswer: &RawAnswer{},
+		endsIfBusy: true, isForwarded: true,
+	}
 	if !strings.HasPrefix(k.path, "/") {
 		return nil, fmt.Errorf("%w: the path must begin with a slash", ErrUnavailable)
 	}

@@ -13,6 +13,10 @@ type nodeContext struct{}
 // AskMajority calls read once for each of Config.Nodes, all at once. The calls of this client with the context that read gets go to
 // that node alone. It returns the text that more than half of them return; an empty one doesn't count. Use it only to read.
 func (c *Client) AskMajority(ctx context.Context, read func(context.Context) (string, error)) (string, error) {
+	if c.config.Agent != nil {
+		return "", errors.New("a majority of the nodes can't be asked through an agent, because that chooses the node")
+	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type vote struct {

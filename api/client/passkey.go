@@ -34,7 +34,8 @@ type Passkeys struct {
 	// it is empty, the keys are those that more than half of Config.Nodes report. So list every node there, each once.
 	LogPolicy string
 
-	cachedKeys atomic.Pointer[cachedLogKeys]
+	cachedKeys      atomic.Pointer[cachedLogKeys]
+	confirmedTenant atomic.Pointer[string] // without Tenant: the one that a majority of the nodes has named
 }
 
 // Attempt is a sign-in that waits for its proof. Keep it where the person can't change it, for one browser, and use it once.
@@ -44,71 +45,173 @@ type Attempt struct {
 	Challenge []byte `json:"challenge,omitzero"`
 }
 
+// IsChallengeOf reports whether the options have the attempt's challenge, and no other.
+func (a Attempt) IsChallengeOf(options *wire.PasskeyOptions) bool {
+	text := base64.RawURLEncoding.EncodeToString(a.Challenge)
+	return options.Get.Challenge == text && (options.Create == nil || options.Create.Challenge == text)
+}
+
 // Begin is BeginSignIn with options for the browser, in the sign-in's Passkey. It computes the challenge itself and refuses
 // any other, because a browser doesn't show what is signed.
 //
-// With a Tenant, it doesn't send the proof of a trusted device or browser, because no receipt could confirm it. Without one,
-// the options are nil if the tenant has no passkeys.
+// With a Tenant, the answer has passed [Passkeys.CheckSignIn], and Signed and BrowserToken aren't sent, because no receipt
+// could confirm them. Without one, the options are nil if the tenant has no passkeys.
 func (p *Passkeys) Begin(ctx context.Context, account string, begin wire.NewSignIn) (*wire.SignIn, Attempt, error) {
 	request := *cmp.Or(begin.Passkey, &wire.PasskeyRequest{})
 	request.Random = []byte(rand.Text())
-	if begin.Passkey = &request; p.Tenant != "" {
+	begin.Passkey = &request
+	if p.Tenant != "" {
 		begin.Signed, begin.Browser, begin.BrowserToken = nil, Secret{}, Secret{}
 	}
+
 	x, err := p.Client.BeginSignIn(ctx, account, begin)
 	if err != nil {
 		return nil, Attempt{}, err
 	}
+
 	attempt := Attempt{Account: account, SignIn: x.ID}
-	if x.Passkey != nil || p.Tenant != "" {
-		if attempt.Challenge, err = p.computeAndCheckChallenge(ctx, account, &begin, x); err != nil {
-			return nil, Attempt{}, p.abandonNodeAsUnproven(err)
-		}
+	switch {
+	case p.Tenant != "":
+		attempt, err = p.CheckSignIn(ctx, account, begin, x)
+	case x.Passkey != nil:
+		attempt, err = p.checkChallenge(account, storedName{x.Passkey.Tenant, x.Passkey.Account}, &begin, x)
+	}
+	if err != nil {
+		return nil, Attempt{}, err
 	}
 	return x, attempt, nil
 }
 
-func (p *Passkeys) computeAndCheckChallenge(ctx context.Context, account string, begin *wire.NewSignIn, x *wire.SignIn) ([]byte, error) {
-	o := x.Passkey
-	if o == nil || x.State == wire.SignInTrusted {
-		return nil, errors.New("the sign-in has no options for a passkey; set passkey_rp_id in the tenant's policy")
+// CheckSignIn checks a node's answer to a request that has begun a sign-in with fresh Passkey.Random. It is for programs
+// that send the request themselves. It trusts no single node, also without a Tenant. Its errors are ErrUnproven.
+//
+// An answer that lets the user in at once has no challenge, and no receipt. It passes only if the request has allowed
+// for that, and if a majority of the nodes says that the account isn't keys-only. The Attempt is then empty.
+func (p *Passkeys) CheckSignIn(ctx context.Context, account string, begin wire.NewSignIn, x *wire.SignIn) (Attempt, error) {
+	letsIn := !x.Permit.IsZero() || x.State == wire.SignInTrusted || x.State == wire.SignInPasswordOnly
+	if letsIn {
+		x.ID, x.Passkey = "", nil
+		return Attempt{}, p.checkImmediateSignIn(ctx, account, &begin)
 	}
-	stored, err := o.Account, error(nil)
-	if p.Tenant != "" && stored != account { // the tenant folds names, or the node offers an account of its own
-		if stored, err = p.Client.getFromMajority(ctx, parseStoredAccountName, "/v1/accounts/{account}/sign-ins/{id}", account, x.ID); err != nil {
-			return nil, fmt.Errorf("confirming the account's stored name: %w", err)
-		}
+
+	if x.Passkey == nil || x.ID == "" {
+		err := errors.New("the sign-in has no options for a passkey; set passkey_rp_id in the tenant's policy")
+		return Attempt{}, p.abandonNodeAsUnproven(err)
 	}
-	challenge, err := wire.PasskeyChallenge(cmp.Or(p.Tenant, o.Tenant), stored, x.ID, begin, o.Serial)
-	if text := base64.RawURLEncoding.EncodeToString(challenge); err == nil && (o.Get.Challenge != text || o.Create != nil && o.Create.Challenge != text) {
-		err = fmt.Errorf("the node's passkey challenge doesn't belong to this sign-in in the tenant %q",
-			cmp.Or(p.Tenant, o.Tenant))
+	name, err := p.confirmStoredName(ctx, account, x)
+	if err != nil {
+		return Attempt{}, p.abandonNodeAsUnproven(fmt.Errorf("confirming the account's stored name: %w", err))
 	}
-	return challenge, err
+	return p.checkChallenge(account, name, &begin, x)
 }
 
-func parseStoredAccountName(signIn []byte) string {
+// checkImmediateSignIn checks a node's claim that the password, or a trusted browser or device, is enough. One node can
+// sign in to an account that isn't keys-only anyway, so only those that are need protection.
+func (p *Passkeys) checkImmediateSignIn(ctx context.Context, account string, begin *wire.NewSignIn) error {
+	hasProofOfTrust := begin.Signed != nil || !begin.BrowserToken.IsZero() || !begin.Remembered.IsZero()
+	if begin.Mark == nil && !hasProofOfTrust {
+		return p.abandonNodeAsUnproven(errors.New("the node lets the user in, although the request asks for a second factor"))
+	}
+
+	_, err := p.Client.AskMajority(ctx, func(ctx context.Context) (string, error) {
+		found, err := p.Client.GetAccount(ctx, account)
+		switch {
+		case wire.ProblemName(err) == "not-found":
+		case err != nil:
+			return "", err
+		case found.Protection.KeysOnly:
+			return "", errors.New("the account takes only passkeys")
+		}
+		return "needs no passkey", nil
+	})
+	if err != nil {
+		return p.abandonNodeAsUnproven(fmt.Errorf("confirming that the user needs no passkey: %w", err))
+	}
+	return nil
+}
+
+// storedName names an account as its challenges do.
+type storedName struct{ tenant, account string }
+
+// confirmStoredName returns the names in a sign-in's challenge. It asks all nodes unless the options have the expected
+// ones: the tenant may fold names, or the node may offer an account of its own.
+func (p *Passkeys) confirmStoredName(ctx context.Context, account string, x *wire.SignIn) (storedName, error) {
+	expected := storedName{p.Tenant, account}
+	if confirmed := p.confirmedTenant.Load(); confirmed != nil {
+		expected.tenant = cmp.Or(p.Tenant, *confirmed)
+	}
+	hasTenant := p.Tenant != "" || (expected.tenant != "" && expected.tenant == x.Passkey.Tenant)
+	if hasTenant && x.Passkey.Account == account {
+		return expected, nil
+	}
+
+	const path = "/v1/accounts/{account}/sign-ins/{id}"
+	names, err := p.Client.getFromMajority(ctx, parseStoredName, path, account, wire.BareSignInID(x.ID))
+	if err != nil {
+		return storedName{}, err
+	}
+
+	tenant, stored, _ := strings.Cut(names, "/")
+	p.confirmedTenant.Store(&tenant)
+	return storedName{cmp.Or(p.Tenant, tenant), stored}, nil
+}
+
+// parseStoredName returns TENANT/ACCOUNT from a sign-in's options, or "" if it has none.
+func parseStoredName(signIn []byte) string {
 	var x wire.SignIn
 	if wire.Unmarshal(signIn, &x) != nil || x.Passkey == nil {
 		return ""
 	}
-	return x.Passkey.Account
+	return x.Passkey.Tenant + "/" + x.Passkey.Account
+}
+
+// checkChallenge computes a sign-in's challenge, and compares it with the options.
+func (p *Passkeys) checkChallenge(account string, name storedName, begin *wire.NewSignIn, x *wire.SignIn) (Attempt, error) {
+	challenge, err := wire.PasskeyChallenge(name.tenant, name.account, x.ID, begin, x.Passkey.Serial)
+	if err != nil {
+		return Attempt{}, p.abandonNodeAsUnproven(err)
+	}
+
+	attempt := Attempt{Account: account, SignIn: x.ID, Challenge: challenge}
+	if !attempt.IsChallengeOf(x.Passkey) {
+		err := fmt.Errorf("the node's passkey challenge doesn't belong to this sign-in in the tenant %q", name.tenant)
+		return Attempt{}, p.abandonNodeAsUnproven(err)
+	}
+	return attempt, nil
 }
 
 // Verify sends the proof of an attempt. Send codes through it too. Otherwise a node could say that a code was right, even for
-// an account that takes none.
-//
-// With a Tenant, an answer that says accepted or done has a checked receipt, and its Method, its Assurance and a passkey's
-// Credential are those of the log's entry. Only a passkey can prove a password reset in this way.
+// an account that takes none. With a Tenant, the answer has passed [Passkeys.CheckAnswer].
 func (p *Passkeys) Verify(ctx context.Context, attempt Attempt, proof wire.Verification) (*wire.Answer, error) {
 	if attempt.SignIn == "" {
 		return nil, errors.New("the passkey attempt has no sign-in id (Attempt.SignIn): begin a new sign-in")
 	}
+
 	proof.SignIn, proof.Receipt = attempt.SignIn, proof.Receipt || p.Tenant != ""
 	answer, err := p.Client.Verify(ctx, attempt.Account, proof)
-	if err != nil || p.Tenant == "" || answer.Outcome != wire.Accepted && answer.Outcome != wire.Done {
-		return answer, err
+	if err != nil {
+		return nil, err
 	}
+
+	if p.Tenant != "" {
+		if err := p.CheckAnswer(ctx, attempt, proof, answer); err != nil {
+			return nil, err
+		}
+	}
+	return answer, nil
+}
+
+// CheckAnswer checks a node's answer to the proof of an attempt. It is for programs that send the proof themselves. It
+// trusts no single node, also without a Tenant. Its errors are ErrUnproven.
+//
+// An answer that has a permit, or says accepted or done, needs a receipt. Its Method, its Assurance and a passkey's
+// Credential are set to those of the log's entry. Only a passkey can prove a password reset in this way.
+func (p *Passkeys) CheckAnswer(ctx context.Context, attempt Attempt, proof wire.Verification, answer *wire.Answer) error {
+	claimsSuccess := answer.Outcome == wire.Accepted || answer.Outcome == wire.Done || !answer.Permit.IsZero()
+	if !claimsSuccess {
+		return nil
+	}
+
 	entry, err := p.verifyReceipt(ctx, attempt.Account, answer.Receipt, logKeysMaxAge)
 	if err != nil { // the checkpoint was late, or a node was replaced
 		var receipt []byte
@@ -118,24 +221,30 @@ func (p *Passkeys) Verify(ctx context.Context, attempt Attempt, proof wire.Verif
 		}
 	}
 	if err != nil {
-		return nil, p.abandonNodeAsUnproven(err)
+		return p.abandonNodeAsUnproven(err)
 	}
+
 	said := map[string]string{}
 	for part := range strings.SplitSeq(entry.Detail, ", ") {
 		name, value, _ := strings.Cut(part, " ")
 		said[name] = value
 	}
+
 	// The challenge covers the tenant, the account, the sign-in, its purpose and its change.
 	sum := sha256.Sum256(attempt.Challenge)
-	if entry.Outcome != wire.Accepted || entry.Tenant != p.Tenant || entry.Subject != attempt.SignIn ||
-		said["challenge"] != hex.EncodeToString(sum[:]) || (said["method"] == wire.MethodPasskey) != (proof.Passkey != "") {
-		return nil, p.abandonNodeAsUnproven(fmt.Errorf("entry %d of the log doesn't say that this proof finished this sign-in", entry.Index))
+	isOfTenant := p.Tenant == "" || entry.Tenant == p.Tenant
+	isOfAttempt := entry.Subject == wire.BareSignInID(attempt.SignIn) && said["challenge"] == hex.EncodeToString(sum[:])
+	isOfProof := (said["method"] == wire.MethodPasskey) == (proof.Passkey != "")
+	if entry.Outcome != wire.Accepted || !isOfTenant || !isOfAttempt || !isOfProof {
+		err := fmt.Errorf("entry %d of the log doesn't say that this proof finished this sign-in", entry.Index)
+		return p.abandonNodeAsUnproven(err)
 	}
+
 	answer.Method, answer.Assurance = said["method"], cmp.Or(said["assurance"], "password")
 	if proof.Passkey != "" {
 		answer.Credential = entry.Key
 	}
-	return answer, nil
+	return nil
 }
 
 // abandonNodeAsUnproven sends the next call to another node, and returns ErrUnproven. It hides the type of the cause, because a

@@ -77,6 +77,10 @@ func (r *rootFile) reload() *x509.CertPool {
 
 // sendWithPresentRoots sends a request over a connection that the present roots have verified, and names these to the node.
 func (c *Client) sendWithPresentRoots(address string, r *http.Request) (*http.Response, error) {
+	if c.config.Agent != nil {
+		c.config.Agent.adaptRequest(r)
+	}
+
 	c.tlsMu.Lock()
 	if pool := c.roots.reload(); pool != nil {
 		c.tls.RootCAs = pool

@@ -66,10 +66,16 @@ func (c *Client) openRoute(address string) *http.Client {
 	}
 
 	if r.http == nil {
-		transport := newTransport(c.tls.Clone(), c.config.HTTP1, c.hangTimeout())
-		r.http = &http.Client{Transport: transport, CheckRedirect: refuseRedirect}
+		r.http = &http.Client{Transport: c.newRouteTransport(), CheckRedirect: refuseRedirect}
 	}
 	return r.http
+}
+
+func (c *Client) newRouteTransport() *http.Transport {
+	if c.config.Agent != nil {
+		return c.config.Agent.newTransport()
+	}
+	return newTransport(c.tls.Clone(), c.config.HTTP1, c.hangTimeout())
 }
 
 // reconnect makes all later requests use new connections, with c.tls. The caller holds c.tlsMu.

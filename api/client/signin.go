@@ -7,9 +7,10 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// IsSignedIn reports whether to let the person in. Give it the answer of Verify for a sign-in, or that of BeginSignIn,
-// which can be enough for a trusted browser or device. It is false for nil, for an account that is marked as renamed,
-// and for a sign-in whose purpose is a change or a password reset.
+// IsSignedIn reports whether a second factor has signed the person in. A front-end that uses permits doesn't need it,
+// and looks for the answer's Permit. Give it the answer of Verify for a sign-in, or that of BeginSignIn, which can be
+// enough for a trusted browser or device. It is false for nil, for an account that is marked as renamed, and for a
+// sign-in whose purpose is a change or a password reset.
 func IsSignedIn[T *wire.Answer | *wire.SignIn](answer T) bool {
 	switch a := any(answer).(type) {
 	case *wire.Answer:

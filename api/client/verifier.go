@@ -27,7 +27,10 @@ func (c *Client) CanVerify(ctx context.Context) error {
 }
 
 // clientWideProblems are the problems that a client would get for every account.
-var clientWideProblems = []string{"rules-changed", "rules-ignored", "unknown-client", "certificate-required", "forbidden", "feature-level", "no-route", "method"}
+var clientWideProblems = []string{
+	"rules-changed", "rules-ignored", "unknown-client", "certificate-required", "token-required", "forbidden",
+	"feature-level", "no-route", "method",
+}
 
 // IsRejection reports whether an error is the cluster's decision about the account or the request. It is false if nothing was
 // decided, or if the cluster refuses the client itself. Then don't reject the person: another front-end may still work.
