@@ -27,10 +27,23 @@ import (
 func typeScriptPasskeys(t *testing.T, dir string) {
 	const rpID, origin = "example.com", "https://example.com"
 	x := rig.Power(t).Tenant(t, func(p *wire.Policy) { p.PasskeyRPID, p.PasskeyOrigins, p.FoldNames = rpID, []string{origin}, true })
+	passkeys := &client.Passkeys{Client: x.At(0)}
+	enrol := func(p rig.Person, key *passkeytest.Key) (id string) {
+		_, attempt, err := passkeys.Begin(t.Context(), p.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
+		rig.Check(t, err)
+		created := &wire.NewPasskey{SignIn: attempt.SignIn, Response: key.Create(rpID, origin, attempt.Challenge).JSON()}
+		return p.Add(0, wire.NewCredential{Name: "key", Passkey: created}).Issued.Credential
+	}
 	alice, key := x.Person(), passkeytest.New(passkeytest.ES256, "alice")
-	_, attempt, err := (&client.Passkeys{Client: x.At(0)}).Begin(t.Context(), alice.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
+	enrol(alice, key)
+
+	careful, ownKey := x.Named("keys-only"), passkeytest.New(passkeytest.ES256, "own")
+	ids := []string{enrol(careful, ownKey), enrol(careful, passkeytest.New(passkeytest.ES256, "spare"))}
+	change := &wire.PasskeyRequest{Change: &wire.PasskeyChange{Action: wire.ActionKeysOnlyOn, Credentials: ids}}
+	_, attempt, err := passkeys.Begin(t.Context(), careful.Account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: change})
 	rig.Check(t, err)
-	alice.Add(0, wire.NewCredential{Name: "key", Passkey: &wire.NewPasskey{SignIn: attempt.SignIn, Response: key.Create(rpID, origin, attempt.Challenge).JSON()}})
+	careful.Verify(0, wire.Verification{SignIn: attempt.SignIn, Passkey: ownKey.Get(rpID, origin, attempt.Challenge).JSON()})
+	careful.StepUp(attempt.SignIn).Protect(0, wire.ProtectionChange{KeysOnly: new(true)})
 
 	welcomes := func(script string) { // it is the browser for each line that has options
 		program := exec.CommandContext(rig.Deadline(t, rig.Patience), "node", rig.Write(t, dir+"/passkey.mjs", script), x.Name, strings.ToUpper(alice.Account),
@@ -72,6 +85,12 @@ func typeScriptPasskeys(t *testing.T, dir string) {
 		assert.equal((await signIn((a) => ({ ...a, receipt: undefined, method: "otp" }))).method, "passkey"); // it asks for a late receipt
 		await assert.rejects(signIn(() => first), UnprovenError);
 		await assert.rejects(signIn((a) => ({ ...a, outcome: "accepted" }), { code: "000000" }), UnprovenError);
+		await assert.rejects(signIn((a) => ({ ...a, permit: first.permit }), { code: "000000" }), UnprovenError);
+		lie = undefined;
+		assert.ok((await passkeys.begin("newcomer", { mark: "" })).data.permit);
+		lie = (x) => ({ ...x, permit: first.permit });
+		await assert.rejects(passkeys.begin(account), UnprovenError);
+		await assert.rejects(passkeys.begin("keys-only", { mark: "" }), /only passkeys/);
 		for (lie of [(x) => ({ ...x, passkey: undefined }), (x) => ({ ...x, passkey: { ...x.passkey, get: { challenge: "another" } } })]) {
 			await assert.rejects(passkeys.begin(account), UnprovenError);
 		}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"strongroom.internal/tests/codeblock"
@@ -17,7 +16,7 @@ import (
 )
 
 // TestATypeScriptClientSignsAPersonIn tests and packs the client, as publishing does. The example in its README has to compile
-// with that package in strict mode, and to sign a person in while the first node is away.
+// with that package in strict mode, and to sign a person in through an agent.
 func TestATypeScriptClientSignsAPersonIn(t *testing.T) {
 	dir := t.TempDir()
 	rig.Write(t, dir+"/front-end.mts", codeblock.Text(t, "block:typescript-sign-in"))
@@ -28,8 +27,9 @@ func TestATypeScriptClientSignsAPersonIn(t *testing.T) {
 	x := rig.Power(t).Tenant(t)
 	alice := x.Person()
 	phone := alice.Device()
-	program := exec.CommandContext(t.Context(), "node", filepath.Join(dir, "front-end.mjs"), alice.Account, x.Frontend.Dir,
-		rig.FreeAddress(t), x.Rack.Chassis[0].APIAddr())
+	socket := rig.NewAgentSocket(t)
+	x.StartAgent(socket, "renew = false")
+	program := exec.CommandContext(t.Context(), "node", filepath.Join(dir, "front-end.mjs"), alice.Account, string(socket))
 	program.Dir = dir
 	keyboard, err := program.StdinPipe()
 	rig.Check(t, err)
@@ -40,15 +40,12 @@ func TestATypeScriptClientSignsAPersonIn(t *testing.T) {
 	lines := bufio.NewScanner(screen)
 	says := func() string { lines.Scan(); return lines.Text() }
 
-	id := says()
+	prompt := says()
 	signIn := alice.Read(0).SignIns
-	if len(signIn) != 1 || signIn[0].ID != id {
-		t.Fatalf("the front-end began %q, and the account has %+v", id, signIn)
+	if len(signIn) != 1 {
+		t.Fatalf("the front-end says %q, and the account has %+v", prompt, signIn)
 	}
 	code := phone.Allowed(0, &signIn[0])
-	if got := says(); got != "allowed" {
-		t.Errorf("after Allow it says %q", got)
-	}
 	_, err = io.WriteString(keyboard, code+"\n")
 	rig.Check(t, err)
 	if got := says(); got != "Welcome" {
@@ -57,11 +54,10 @@ func TestATypeScriptClientSignsAPersonIn(t *testing.T) {
 	rig.Check(t, program.Wait())
 
 	signInAgain := func(account, code string) string {
-		arguments := []string{account, x.Frontend.Dir, x.Rack.Chassis[0].APIAddr()}
-		return rig.Shell(t, dir, "echo "+code+" | node front-end.mjs "+strings.Join(arguments, " ")+" | tail -n 1")
+		return rig.Shell(t, dir, "echo "+code+" | node front-end.mjs "+account+" "+string(socket)+" | tail -n 1")
 	}
 	x.Named("bob").Import()
-	rig.Write(t, dir+"/enrolled-lost", "")
+	rig.Shell(t, dir, "cp mark-"+alice.Account+" mark-lost")
 	for account, want := range map[string]string{"bob": "Refused\n", "new": "Welcome\n", "lost": "Refused\n"} {
 		if got := signInAgain(account, "12345"); got != want {
 			t.Errorf("to %s with five digits, it says %q, want %q", account, got, want)

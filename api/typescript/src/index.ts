@@ -1,22 +1,31 @@
 // The client of Strongroom's API. `npm run build` generates schema.ts from openapi.json: all paths, fields and their documentation.
 import createClient from "openapi-fetch";
+import { type AgentOptions, fetchFromAgent } from "./agent.js";
 import { Nodes, type Options } from "./nodes.js";
 import { renewing } from "./renewal.js";
 import type { Paths, Strongroom } from "./types.js";
 
+export type { AgentOptions } from "./agent.js";
 export { type Options, UnavailableError, UnknownOutcomeError } from "./nodes.js";
 export { type Attempt, passkeyChallenge, type PasskeyOptions, Passkeys, UnprovenError } from "./passkeys.js";
+export { checkPermit } from "./permit.js";
 export { verifyReceipt } from "./receipt.js";
 export { renewKey } from "./renewal.js";
-export { isSignedIn } from "./signin.js";
+export { bareSignInID, isSignedIn } from "./signin.js";
 export type { Schemas, Strongroom } from "./types.js";
 export { readVerdict, type Verdict } from "./verdict.js";
 
-/** Makes a client. It connects with the first call. Keep one for the life of your program. */
-export function connect(options: Options): Strongroom {
-  const nodes = new Nodes(options);
-  const fetch = options.renew ? renewing(options, nodes) : (request: Request) => nodes.fetch(request);
+/** Makes a client of an agent, or of the nodes. It connects with the first call. Keep one for the life of your program. */
+export function connect(options: Options | AgentOptions): Strongroom {
+  if ("agent" in options && "nodes" in options) throw new TypeError("agent can't be combined with nodes");
+
+  const fetch = "agent" in options ? fetchFromAgent(options) : fetchFromNodes(options);
   return createClient<Paths>({ baseUrl: "https://strongroom.invalid", fetch, pathSerializer: fill, bodySerializer: encode });
+}
+
+function fetchFromNodes(options: Options): (request: Request) => Promise<Response> {
+  const nodes = new Nodes(options);
+  return options.renew ? renewing(options, nodes) : (request) => nodes.fetch(request);
 }
 
 // encode refuses a lost sign_in. JSON would leave it out, and then Don't Allow wouldn't count.

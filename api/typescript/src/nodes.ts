@@ -57,6 +57,19 @@ function isBusyHandshake(error: unknown): boolean {
   return /alert user cancel/i.test(`${error}`);
 }
 
+/** Reads a whole answer, or passes a stream of events on. */
+export async function toResponse(answer: IncomingMessage, request: Request): Promise<Response> {
+  const init = { status: answer.statusCode, headers: answer.headers as Record<string, string> };
+  if (answer.headers["content-type"]?.startsWith("text/event-stream")) {
+    answer.setTimeout(45_000, () => answer.destroy(new Error("the node's stream was silent for 45 s"))); // a node sends something every 15 s
+    answer.once("close", () => request); // keeps the request: if it is garbage-collected, its signal never fires
+    return new Response(Readable.toWeb(answer) as ReadableStream, init);
+  }
+
+  const content = await buffer(answer);
+  return new Response(content.length > 0 ? new Uint8Array(content) : null, init);
+}
+
 export class Nodes {
   #current = 0; // is asked as long as it answers
   #roots = ""; // the header Trusted-Roots, for the connections of the agent
@@ -156,14 +169,7 @@ export class Nodes {
         };
         this.#handshakes.send(node, agent, late.signal, begin).catch(reject);
       });
-      const init = { status: answer.statusCode, headers: answer.headers as Record<string, string> };
-      if (answer.headers["content-type"]?.startsWith("text/event-stream")) {
-        answer.setTimeout(45_000, () => answer.destroy(new Error("the node's stream was silent for 45 s"))); // a node sends something every 15 s
-        answer.once("close", () => request); // keeps the request: if it is garbage-collected, its signal never fires
-        return new Response(Readable.toWeb(answer) as ReadableStream, init);
-      }
-      const content = await buffer(answer);
-      return new Response(content.length > 0 ? new Uint8Array(content) : null, init);
+      return await toResponse(answer, request);
     } finally {
       clearTimeout(timer);
     }

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import type { Schemas, Strongroom } from "./types.js";
 import { Nodes, type Options } from "./nodes.js";
 import { sha256, verifyReceipt } from "./receipt.js";
+import { bareSignInID } from "./signin.js";
 
 export interface PasskeyOptions extends Options {
   /** Your tenant, which must have a relying party in its policy. With it, a sign-in counts only with a receipt. Without it, you trust the node that answers. */
@@ -31,7 +32,8 @@ export function passkeyChallenge(of: { tenant: string; account: string; signIn: 
   const subject = change?.action === "add_passkey"
     ? sha256(Buffer.from(JSON.parse(change.response ?? "").response.attestationObject, "base64url")).toString("hex")
     : [...(change?.credentials ?? [])].sort().join(" ");
-  const texts = ["strongroom/passkey-challenge/v1", of.tenant, of.account, of.signIn, of.request.purpose ?? "device", change?.action ?? "", subject];
+  const purpose = of.request.purpose ?? (of.request.mark === undefined ? "device" : "browser");
+  const texts = ["strongroom/passkey-challenge/v1", of.tenant, of.account, bareSignInID(of.signIn), purpose, change?.action ?? "", subject];
   const parts = [...texts.map((text) => Buffer.from(text)), Buffer.from(random, "base64"), Buffer.from(of.serial)];
   if (origin) parts.push(Buffer.from(origin));
   return sha256(...parts.flatMap((part) => [Buffer.from(part.length.toString(16).padStart(8, "0"), "hex"), part])).toString("base64url");
@@ -46,7 +48,7 @@ export class Passkeys {
     this.#each = options.nodes.map((node) => new Nodes({ ...options, nodes: [node], timeout: 3000 }));
   }
 
-  /** Begins a sign-in, and refuses any challenge but its own. `data.passkey` has the options for the browser. */
+  /** Begins a sign-in, and refuses any challenge but its own. `data.passkey` has the options for the browser, unless `data.permit` lets the user in. */
   async begin(account: string, begin: Schemas["NewSignIn"] = {}): Promise<{ data?: Schemas["SignIn"]; error?: Schemas["Problem"]; attempt?: Attempt }> {
     const { tenant } = this.options, request = { ...begin, passkey: { ...begin.passkey, random: randomBytes(32).toString("base64") } };
     if (tenant) request.signed = request.browser = request.browser_token = undefined; // no receipt could confirm them
@@ -54,10 +56,15 @@ export class Passkeys {
     if (error) return { error };
     const signIn = data.id ?? "", offer = data.passkey;
     if (!offer && !tenant) return { data, attempt: { account, signIn } };
-    if (!offer || data.state === "trusted") throw new UnprovenError("the sign-in has no options for a passkey; set passkey_rp_id in the tenant's policy");
+    if ("permit" in data || data.state === "trusted" || data.state === "password_only") {
+      if (tenant) await this.#checkImmediateSignIn(account, request);
+      return { data: { ...data, id: undefined, passkey: undefined }, attempt: { account, signIn: "" } };
+    }
+
+    if (!offer) throw new UnprovenError("the sign-in has no options for a passkey; set passkey_rp_id in the tenant's policy");
     const stored = !tenant || offer.account === account
       ? offer.account // otherwise the tenant folds names, or the node offers an account of its own
-      : await this.#agreed(account, `sign-ins/${encodeURIComponent(signIn)}`, (text) => JSON.parse(text).passkey.account);
+      : await this.#agreed(account, `/sign-ins/${encodeURIComponent(bareSignInID(signIn))}`, (text) => JSON.parse(text).passkey.account);
     const challenge = passkeyChallenge({ tenant: tenant || offer.tenant, account: stored, signIn, request, serial: offer.serial });
     if (offer.get.challenge !== challenge || (offer.create ?? offer.get).challenge !== challenge) {
       throw new UnprovenError(`the node's passkey challenge doesn't belong to this sign-in in the tenant ${tenant || offer.tenant}`);
@@ -65,11 +72,14 @@ export class Passkeys {
     return { data, attempt: { account, signIn, challenge } };
   }
 
-  /** Sends a proof. Send codes through it too. With a tenant, the outcomes accepted and done have a checked receipt. */
+  /** Sends a proof. Send codes through it too. With a tenant, a permit and the outcomes accepted and done have a checked receipt. */
   async verify({ account, signIn, challenge = "" }: Attempt, proof: Schemas["Verification"]): Promise<{ data?: Schemas["Answer"]; error?: Schemas["Problem"] }> {
     const { tenant } = this.options, body = { ...proof, sign_in: signIn, receipt: proof.receipt || !!tenant };
     const { data, error } = await this.client.POST("/v1/accounts/{account}/verifications", { params: { path: { account } }, body });
-    if (error || !tenant || (data.outcome !== "accepted" && data.outcome !== "done")) return { data, error };
+    if (error || !tenant) return { data, error };
+    const claimsSuccess = data.outcome === "accepted" || data.outcome === "done" || "permit" in data;
+    if (!claimsSuccess) return { data };
+
     const open = async (maxAge: number) => verifyReceipt(await this.#policy(account, maxAge), data.receipt ?? "");
     const entry = await open(60_000).catch(async () => { // the checkpoint was late, or a node was replaced
       const path = { account, entry: `${data.entry}` };
@@ -77,28 +87,44 @@ export class Passkeys {
       return open(0);
     }).catch((cause) => Promise.reject(new UnprovenError(cause.message, { cause })));
     const said = Object.fromEntries(`${entry.detail}`.split(", ").map((part) => part.split(" ")));
-    if (entry.outcome !== "accepted" || entry.tenant !== tenant || entry.subject !== signIn || (said.method === "passkey") !== !!proof.passkey ||
+    if (entry.outcome !== "accepted" || entry.tenant !== tenant || entry.subject !== bareSignInID(signIn) || (said.method === "passkey") !== !!proof.passkey ||
       said.challenge !== sha256(Buffer.from(challenge, "base64url")).toString("hex")) {
       throw new UnprovenError(`entry ${entry.index} of the log doesn't say that this proof finished this sign-in`);
     }
     return { data: { ...data, method: said.method, assurance: said.assurance ?? "password", credential: proof.passkey ? `${entry.key}` : data.credential } };
   }
 
+  // checkImmediateSignIn checks a node's claim that the password or a remembered browser is enough. No receipt confirms
+  // that. One node can sign in to an account that isn't keys-only anyway, so only those that are need protection.
+  async #checkImmediateSignIn(account: string, request: Schemas["NewSignIn"]): Promise<void> {
+    if (request.mark === undefined && !request.remembered) {
+      throw new UnprovenError("the node lets the user in, although the request asks for a second factor");
+    }
+
+    const pick = (text: string) => (JSON.parse(text).protection.keys_only ? "keys only" : "other");
+    if ((await this.#agreed(account, "", pick, "other")) !== "other") {
+      throw new UnprovenError("the node lets the user in at once, although the account takes only passkeys");
+    }
+  }
+
   // policy has keys that are no older than maxAge. If the nodes don't agree on newer ones, the old ones stay.
   async #policy(account: string, maxAge: number): Promise<string> {
     if (this.options.logPolicy) return readFileSync(this.options.logPolicy, "utf8");
     if (performance.now() - this.#keys.asked >= maxAge) {
-      const text = await this.#agreed(account, "receipts/policy", (text) => text).catch((error) => this.#keys.text || Promise.reject(error));
+      const text = await this.#agreed(account, "/receipts/policy", (text) => text).catch((error) => this.#keys.text || Promise.reject(error));
       this.#keys = { text, asked: performance.now() };
     }
     return this.#keys.text;
   }
 
-  // agreed reads from all nodes at once, and returns the text that more than half of them have in their answers.
-  async #agreed(account: string, path: string, pick: (answer: string) => string): Promise<string> {
-    const url = `https://strongroom.invalid/v1/accounts/${encodeURIComponent(account)}/${path}`, votes: string[] = [];
+  // agreed reads from all nodes at once, and returns the text that more than half of them have in their answers. The
+  // status 404 counts as ifMissing.
+  async #agreed(account: string, path: string, pick: (answer: string) => string, ifMissing = ""): Promise<string> {
+    const url = `https://strongroom.invalid/v1/accounts/${encodeURIComponent(account)}${path}`, votes: string[] = [];
     return Promise.any(this.#each.map(async (node) => {
-      const answer = await node.fetch(new Request(url)), text = answer.ok ? pick(await answer.text()) : "";
+      const answer = await node.fetch(new Request(url));
+      let text = answer.status === 404 ? ifMissing : "";
+      if (answer.ok) text = pick(await answer.text());
       votes.push(text);
       if (text && votes.filter((vote) => vote === text).length > this.#each.length / 2) return text;
       throw new Error(`a node answered with status ${answer.status}, but no majority agrees yet`);

@@ -3,9 +3,12 @@ import type { Strongroom } from "./types.js";
 /** What to do with a user whose password is right. */
 export type Verdict = "password_is_enough" | "second_factor_needed" | "refuse";
 
+// The problems with which the cluster refuses a name that has no account.
+const refusals = ["urn:strongroom:problem:enrolment-needed", "urn:strongroom:problem:name-differs-by-case"];
+
 /**
- * Says what to do with a user whose password is right, or throws if the account can't be read. Also call it for each
- * request of a session that began with the password alone, and end that session unless the password is still enough.
+ * Says what to do with a user whose password is right, or throws if the account can't be read. A sign-in with a mark
+ * decides this itself, and needs no such call. A verdict says nothing about a session: checkPermit does.
  *
  * isEnrolled is your own record that the user has set up a second factor. The password is never enough for such a user,
  * even if a restore has lost their account. If this client doesn't know a node's verdict, a second factor is needed.
@@ -14,6 +17,8 @@ export async function readVerdict(strongroom: Strongroom, account: string, isEnr
   if (typeof isEnrolled !== "boolean") throw new TypeError("isEnrolled must be true or false");
 
   const { data, error } = await strongroom.GET("/v1/accounts/{account}", { params: { path: { account } } });
+  if (refusals.includes(`${error?.type}`)) return "refuse";
+
   const isMissing = error?.type === "urn:strongroom:problem:not-found";
   if (!data && !isMissing) throw new Error(`reading the account: ${error?.title}`, { cause: error });
 
