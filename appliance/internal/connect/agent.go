@@ -104,7 +104,7 @@ func refuseHelpdeskKey(ctx context.Context, cluster *client.Client) error {
 
 func (a agentSettings) serve(ctx context.Context, s *service, token wire.Secret) error {
 	health := httpserver.NewHealthHandler(http.NotFoundHandler(), s.runHealthChecks)
-	handler := &agent.Handler{Cluster: s.cluster, Health: health}
+	handler := agent.NewHandler(s.cluster, health)
 	handlers := map[net.Listener]http.Handler{}
 	if a.Socket != "" {
 		socket, err := listenUnix(a.Socket)

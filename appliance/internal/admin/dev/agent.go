@@ -45,7 +45,7 @@ func (s *server) newAgentHandler() http.Handler {
 	health := httpserver.NewHealthHandler(http.NotFoundHandler(), func(ctx context.Context) []httpserver.HealthCheck {
 		return []httpserver.HealthCheck{{Name: "cluster", Err: s.frontEnd.Readyz(ctx)}}
 	})
-	production := &agent.Handler{Cluster: s.frontEnd, Health: health}
+	production := agent.NewHandler(s.frontEnd, health)
 
 	forTests := http.NewServeMux()
 	forTests.HandleFunc("GET /dev/clock", s.clock.serveTime)

@@ -1,5 +1,6 @@
-// Package agent passes a front-end's plain HTTP on to the cluster. It decides nothing and remembers nothing: each answer is a node's,
-// byte for byte, or a problem. It logs no name and no body.
+// Package agent passes a front-end's plain HTTP on to the cluster. Each answer is a node's, byte for byte, or a problem.
+// The exception is a sign-in with a passkey, whose challenge and receipt it checks for the front-end. It remembers
+// nothing about users, and logs no name and no body.
 package agent
 
 import (
@@ -21,8 +22,14 @@ import (
 // Handler forwards API requests to the cluster with the front-end's key.
 // It doesn't authenticate callers, so wrap it in RequireToken on a TCP port.
 type Handler struct {
-	Cluster *client.Client
-	Health  http.Handler // answers /livez and /readyz
+	cluster  *client.Client
+	passkeys *client.Passkeys
+	health   http.Handler
+}
+
+// NewHandler returns the agent of a client. health answers /livez and /readyz.
+func NewHandler(cluster *client.Client, health http.Handler) *Handler {
+	return &Handler{cluster: cluster, passkeys: &client.Passkeys{Client: cluster}, health: health}
 }
 
 const idempotencyKey = "Idempotency-Key"
@@ -49,7 +56,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isStream := route == "/v1/notices"
 	switch {
 	case route == "/livez" || route == "/readyz":
-		h.Health.ServeHTTP(w, r)
+		h.health.ServeHTTP(w, r)
 	case !isForFrontEnds(r.Method, route):
 		writeProblem(w, noRoute)
 	case size+len(r.RequestURI) > maxForwardedHeader:
@@ -92,16 +99,30 @@ func (h *Handler) forwardRequest(w http.ResponseWriter, r *http.Request, header 
 		w.Header()[idempotencyKey] = header[idempotencyKey]
 		ctx = context.WithoutCancel(ctx) // a caller that only closes its sending side still waits for the answer
 	}
+
 	body, _ := io.ReadAll(r.Body) // httpserver has it in memory
-	answer, err := h.Cluster.Forward(ctx, client.RawRequest{Method: r.Method, URL: r.URL, Header: header, Body: body})
+	request := client.RawRequest{Method: r.Method, URL: r.URL, Header: header, Body: body}
+	check := h.prepareCheck(&request)
+	removeChallenges(&request)
+
+	answer, err := h.cluster.Forward(ctx, request)
 	switch {
 	case errors.Is(err, client.ErrUnavailable):
 		writeProblem(w, unavailable(err))
+		return
 	case err != nil:
 		writeProblem(w, unknownOutcome(err))
-	default:
-		maps.Copy(w.Header(), answer.Header)
-		w.WriteHeader(answer.Status)
-		_, _ = w.Write(answer.Body) // if the caller has gone, nobody is left to tell
+		return
 	}
+
+	if check != nil {
+		if err := applyCheck(ctx, check, answer); err != nil {
+			writeProblem(w, unproven(err))
+			return
+		}
+	}
+
+	maps.Copy(w.Header(), answer.Header)
+	w.WriteHeader(answer.Status)
+	_, _ = w.Write(answer.Body) // if the caller has gone, nobody is left to tell
 }

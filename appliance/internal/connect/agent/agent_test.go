@@ -16,7 +16,7 @@ const verifications = "/v1/accounts/ann/verifications"
 
 // newHandler makes an agent whose nodes are the given functions.
 func newHandler(t *testing.T, timeout time.Duration, nodes ...http.HandlerFunc) *Handler {
-	config := client.Config{Timeout: timeout, AttemptTimeout: time.Minute}
+	config := client.Config{Timeout: timeout, AttemptTimeout: time.Minute, KnownAccountsOnly: true} // as a connector's
 	for _, node := range nodes {
 		server := httptest.NewTLSServer(node)
 		t.Cleanup(server.Close)
@@ -31,7 +31,7 @@ func newHandler(t *testing.T, timeout time.Duration, nodes ...http.HandlerFunc) 
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	return &Handler{Cluster: cluster}
+	return NewHandler(cluster, nil)
 }
 
 func send(h http.Handler, request string, header http.Header) *httptest.ResponseRecorder {
@@ -62,6 +62,22 @@ func TestRequestsAndAnswersPassUnchangedWithOneKey(t *testing.T) {
 		}
 		if first, second := <-keys, <-keys; first == "" || first != second || first != got.Header().Get(idempotencyKey) || own != nil && first != own[0] {
 			t.Errorf("the caller's key %q became %q and %q", own, first, second)
+		}
+	}
+}
+
+func TestOnlyTheFrontEndStatesItsIntent(t *testing.T) {
+	for _, name := range []string{wire.KnownAccountsOnlyHeader, wire.WithoutOwnerHeader, wire.EvenIfSuspendedHeader} {
+		h := newHandler(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.WriteString(w, r.UserAgent()+" "+r.Header.Get(name))
+		})
+
+		// Nodes take Go's default User-Agent for Known-Accounts-Only.
+		if got := send(h, "GET /v1/accounts/ann", http.Header{"User-Agent": {"Go-http-client/1.1"}}); got.Body.String() != "Strongroom " {
+			t.Errorf("without %s, the node sees %q", name, got.Body)
+		}
+		if got := send(h, "GET /v1/accounts/ann", http.Header{name: {"true"}}); got.Body.String() != "Strongroom true" {
+			t.Errorf("with %s, the node sees %q", name, got.Body)
 		}
 	}
 }

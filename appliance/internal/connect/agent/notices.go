@@ -32,7 +32,7 @@ func (w *eventWriter) Write(event []byte) (int, error) {
 
 func (h *Handler) forwardNotices(w http.ResponseWriter, r *http.Request) {
 	events := &eventWriter{to: w}
-	err := h.Cluster.ForwardNotices(r.Context(), r.Header.Get("Last-Event-ID"), events)
+	err := h.cluster.ForwardNotices(r.Context(), r.Header.Get("Last-Event-ID"), events)
 	if events.hasBegun {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(eventTimeout)) // for the end of the answer
 		return

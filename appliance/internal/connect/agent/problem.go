@@ -46,6 +46,14 @@ func unknownOutcome(cause error) wire.Problem {
 	}
 }
 
+// unproven has an unknown effect, because the node may have spent the proof.
+func unproven(cause error) wire.Problem {
+	return wire.Problem{
+		Type: wire.ProblemPrefix + "unproven", Status: http.StatusBadGateway, Effect: wire.EffectUnknown,
+		Title: "The sign-in can't be confirmed: begin again", Detail: cause.Error(),
+	}
+}
+
 func writeProblem(w http.ResponseWriter, p wire.Problem) {
 	body, _ := wire.Marshal(p) // it has only texts and a number
 	w.Header().Set("Content-Type", "application/problem+json")
