@@ -34,9 +34,14 @@ func (a *API) confirmCredential(ctx context.Context, c *call, r *wire.Confirmati
 
 // confirmWithFirstCode makes a new authenticator or phone a factor. Its code is a proof, so the answer has a permit.
 func (a *API) confirmWithFirstCode(ctx context.Context, c *call, code wire.Secret) (*wire.Answer, error) {
-	state, _, err := a.readCurrentAccountAndPolicy(ctx, c)
+	state, policy, err := a.readCurrentAccountAndPolicy(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+
+	isSecondClick := c.Permit != nil && c.Permit.SignIn == c.ID && state.IsPermitValid(policy, *c.Permit, a.node.Time())
+	if isSecondClick {
+		return a.repeatConfirmation(ctx, c)
 	}
 	if err := a.setProofMAC(ctx, c, cmp.Or(c.stepUpHeader, c.Identity), code.Reveal(), c.ID); err != nil {
 		return nil, err
@@ -59,6 +64,15 @@ func (a *API) confirmWithFirstCode(ctx context.Context, c *call, code wire.Secre
 		return answer, nil
 	}
 	return answer, a.addPermitOfSignIn(ctx, c, c.ID, answer)
+}
+
+// repeatConfirmation answers a session that already has the permit of this very confirmation, as the second click of a
+// double click can. It gets that permit back. Its code isn't compared, so it is no guess.
+func (a *API) repeatConfirmation(ctx context.Context, c *call) (*wire.Answer, error) {
+	answer := &wire.Answer{Outcome: wire.Done, Replayed: true}
+	return answer, a.addPermit(ctx, c, answer, func(state *account.State, policy account.Policy) (account.Permit, bool) {
+		return *c.Permit, state.IsPermitValid(policy, *c.Permit, a.node.Time())
+	})
 }
 
 // attemptSeedConfirmation checks the first code of the unused seed c.ID.
