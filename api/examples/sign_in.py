@@ -1,39 +1,32 @@
-import http.client, json, pathlib, socket, sys, time, urllib.parse, uuid
-from typing import Any
+"""Signs in a user whose password is right: sign_in.py SOCKET USER-ID"""
+import http.client
+import json
+import socket
+import sys
+from pathlib import Path
+from urllib.parse import quote
 
-account = urllib.parse.quote(sys.argv[2], safe="")
+account = quote(sys.argv[2], safe="")
+mark_file = Path(f"mark-{account}")  # stands for a column of your users' table
 
-def ask(path: str, body: dict[str, str] | None = None) -> Any:
-    headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}  # the same for each try
-    for pause in range(4):
-        time.sleep(pause)
-        agent = http.client.HTTPConnection("agent")
-        try:
-            with socket.socket(socket.AF_UNIX) as agent.sock:
-                agent.sock.settimeout(20)
-                agent.sock.connect(sys.argv[1])
-                method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
-                agent.request(method, f"/v1/accounts/{account}{path}", text, headers)
-                response = agent.getresponse()
-                if response.status < 300 or (path, response.status) in (("", 404), ("/verifications", 422)):  # no account, a typo
-                    return json.load(response)
-                if response.status < 500:
-                    raise ValueError(response.read().decode())
-        except (OSError, http.client.HTTPException) as error:
-            print(error, file=sys.stderr)
-    raise TimeoutError("No answer. Try again later.")  # never say that the code was wrong
 
-enrolled = pathlib.Path(f"enrolled-{account}")  # stands for a column of your users' table
-found = ask("")
-if found.get("verdict") == "password_is_enough" or found.get("type") == "urn:strongroom:problem:not-found":
-    if enrolled.exists():  # a restore may have lost the account
-        sys.exit("Refused.")
-elif found.get("verdict") == "refuse":
-    sys.exit("Refused.")
-else:
-    sign_in = ask("/sign-ins", {})
-    answer = ask("/verifications", {"sign_in": sign_in["id"], "code": input("Code: ")})
-    if answer.get("outcome") != "accepted" or "proof" not in answer or answer.get("renamed"):
-        sys.exit("Refused.")
-    enrolled.touch()
+def ask(path: str, body: dict[str, str]) -> dict[str, str]:
+    agent = http.client.HTTPConnection("agent")
+    with socket.socket(socket.AF_UNIX) as agent.sock:
+        agent.sock.settimeout(20)
+        agent.sock.connect(sys.argv[1])
+        agent.request("POST", f"/v1/accounts/{account}{path}", json.dumps(body), {"Content-Type": "application/json"})
+        answer: dict[str, str] = json.load(agent.getresponse())
+
+    if "mark" in answer:
+        mark_file.write_text(answer["mark"])
+    return answer
+
+
+answer = ask("/sign-ins", {"mark": mark_file.read_text() if mark_file.exists() else ""})
+if "id" in answer:
+    answer = ask("/verifications", {"sign_in": answer["id"], "code": input("Code: ")})
+
+if "permit" not in answer:
+    sys.exit(f"Refused: {answer.get('outcome') or answer['title']}")
 print("Welcome.")

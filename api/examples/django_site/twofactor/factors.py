@@ -1,91 +1,110 @@
-"""Adds and removes second factors: an authenticator app, backup codes, and a number for texts."""
+"""Adds and removes second factors: an authenticator app, backup codes, and a number for SMS."""
 from django.conf import settings
-from django.contrib import auth, messages
+from django.contrib import messages
+from django.contrib.auth.decorators import login_required
 from django.http import HttpRequest, HttpResponse
-from django.shortcuts import redirect, render
+from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_POST
 
-from .refusals import report_outcome
-from .signin import require_account, store_step_up
-from .strongroom import JSON, Account, is_signed_in
+from .models import User
+from .strongroom import JSON, Problem, ask, read_account
+
+PASSWORD_CHANGED = {"type": "permit-ended", "status": 403, "title": "The password has changed"}
+OUTCOMES = {
+    "done": "Done.",
+    "sent": "The SMS is on its way.",
+    "wrong": "The code is wrong, or was used before.",
+    "ended": "That took too long, or was denied. Start again.",
+    "locked": "Too many codes were wrong. A backup code still works.",
+    "too_soon": "That isn't possible yet.",
+    "limit": "No more SMS messages can be sent now.",
+}
 
 
-@require_account
-def list_factors(request: HttpRequest, account: Account) -> HttpResponse:
-    return render(request, "home.html", {"user": request.user, "account": account.read()})
+@login_required
+def list_factors(request: HttpRequest) -> HttpResponse:
+    return render(request, "home.html", {"user": request.user, "account": read_account(request.user)})
 
 
 @require_POST
-@require_account
-def add_app(request: HttpRequest, account: Account) -> HttpResponse:
-    """Shows a QR code, for a first app or for a new phone. Strongroom ends older QR codes that were never used."""
-    body = {"name": request.user.username, "authenticator": settings.STRONGROOM_AUTHENTICATOR, "create_account": True}
-    return show_secret(request, "app.html", account.call("POST", "/credentials", body))
+@login_required
+def add_app(request: HttpRequest) -> HttpResponse:
+    return show_qr_code(request, request.user)
+
+
+def show_qr_code(request: HttpRequest, user: User) -> HttpResponse:
+    body = {"name": user.username, "authenticator": settings.STRONGROOM_AUTHENTICATOR}
+    answer = ask(request, user, "POST /credentials", body)
+    request.session["app"] = answer["issued"]["credential"]
+    return render(request, "app.html", answer["issued"])
 
 
 @require_POST
-@require_account
-def confirm_app(request: HttpRequest, account: Account, credential: str) -> HttpResponse:
-    """Verifies the app's first code. It does so in a sign-in, which is then the step-up for the remaining steps."""
-    sign_in = account.call("POST", "/sign-ins", {"purpose": "change"})
-    body = {"sign_in": sign_in["id"], "credential": credential, "code": request.POST.get("code", "")}
-    answer = account.check_code("/verifications", body)
-    if not is_signed_in(answer):
+def confirm_app(request: HttpRequest) -> HttpResponse:
+    """Checks the app's first code. If the user had to enrol before they could sign in, that code signs them in."""
+    if "app" not in request.session:
+        return redirect("/")
+
+    body = {"code": request.POST.get("code", "")}
+    answer = ask(request, find_user(request), f"POST /credentials/{request.session['app']}/confirmations", body)
+    if "permit" not in answer:
         report_outcome(request, answer)
-        return render(request, "app.html", {"credential": credential})
-
-    request.user.set_enrolled(True)
-    request.user.end_sessions()  # otherwise, one from before the first app would work again once two-factor is off
-    auth.update_session_auth_hash(request, request.user)
-
-    request.session["proof"] = answer["proof"]
-    store_step_up(request, sign_in["id"])
-    account.step_up = sign_in["id"]
-    for old in account.read()["credentials"]:
-        if old["kind"] == "authenticator" and old["id"] != credential:
-            report_outcome(request, account.delete(f"/credentials/{old['id']}"))
+        return render(request, "app.html")
     return issue_backup_codes(request)
 
 
 @require_POST
-@require_account
-def issue_backup_codes(request: HttpRequest, account: Account) -> HttpResponse:
-    return show_secret(request, "backup-codes.html", account.call("POST", "/credentials", {"backup_codes": True}))
-
-
-def show_secret(request: HttpRequest, template: str, answer: JSON) -> HttpResponse:
-    """Shows what Strongroom sends only once. The answer to a repeated request lacks it."""
-    if answer["outcome"] != "done":
-        report_outcome(request, answer)
-        return redirect("/")
-    if answer.get("replayed"):
-        messages.error(request, "Your new QR code or backup codes were lost on the way. Ask for new ones.")
-        return redirect("/")
-
-    return render(request, template, answer["issued"])
+@login_required
+def issue_backup_codes(request: HttpRequest) -> HttpResponse:
+    answer = ask(request, request.user, "POST /credentials", {"backup_codes": True})
+    return render(request, "backup-codes.html", answer["issued"])
 
 
 @require_POST
-@require_account
-def add_number(request: HttpRequest, account: Account) -> HttpResponse:
+@login_required
+def add_number(request: HttpRequest) -> HttpResponse:
     phone = {"number": request.POST.get("number", ""), "channel": "text"}
-    report_outcome(request, account.call("POST", "/credentials", {"phone": phone}))
-    return redirect("/")
+    return make_change(request, "POST /credentials", {"phone": phone})
 
 
 @require_POST
-@require_account
-def confirm_number(request: HttpRequest, account: Account, credential: str) -> HttpResponse:
-    body = {"code": request.POST.get("code", "")}
-    report_outcome(request, account.check_code(f"/credentials/{credential}/confirmations", body))
-    return redirect("/")
+@login_required
+def confirm_number(request: HttpRequest, credential: str) -> HttpResponse:
+    return make_change(request, f"POST /credentials/{credential}/confirmations", {"code": request.POST.get("code", "")})
 
 
 @require_POST
-@require_account
-def remove_credential(request: HttpRequest, account: Account, credential: str) -> HttpResponse:
-    """Forgets a browser or a number. For a number, Strongroom asks for a fresh code."""
-    kinds = {listed["id"]: listed["kind"] for listed in account.read()["credentials"]}
-    if kinds.get(credential) in ("browser", "phone"):  # the app and the backup codes can only be replaced
-        report_outcome(request, account.delete(f"/credentials/{credential}"))
+@login_required
+def remove_credential(request: HttpRequest, credential: str) -> HttpResponse:
+    return make_change(request, f"DELETE /credentials/{credential}")
+
+
+@require_POST
+@login_required
+def turn_off_two_factor(request: HttpRequest) -> HttpResponse:
+    return make_change(request, "DELETE /two-factor")
+
+
+def make_change(request: HttpRequest, operation: str, body: JSON | None = None) -> HttpResponse:
+    report_outcome(request, ask(request, request.user, operation, body))
     return redirect("/")
+
+
+def report_outcome(request: HttpRequest, answer: JSON) -> None:
+    """Puts an answer's outcome on the next page. The status 200 alone doesn't say that anything was done."""
+    messages.info(request, OUTCOMES.get(answer["outcome"], "That was refused."))
+    if "retry_at" in answer and answer["outcome"] != "sent":
+        messages.info(request, f"Try again at {answer['retry_at']}.")
+
+
+def find_user(request: HttpRequest) -> User:
+    """Returns the user who is signed in, or else the one who has given their password and owes a code."""
+    user: User = request.user
+    if user.is_authenticated:
+        return user
+
+    waiting = request.session["waiting_user"]
+    user = get_object_or_404(User, id=waiting["id"])
+    if user.get_session_auth_hash() != waiting["password"]:  # otherwise, the old password could finish an enrolment
+        raise Problem(PASSWORD_CHANGED)
+    return user

@@ -10,6 +10,7 @@ SECRET_KEY = secrets.token_urlsafe()  # so a restart signs everybody out
 ALLOWED_HOSTS = ["localhost", "127.0.0.1"]
 ROOT_URLCONF = "twofactor.urls"
 AUTH_USER_MODEL = "twofactor.User"
+LOGIN_URL = "/sign-in"
 USE_TZ = True
 
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": Path(__file__).parent.parent / "db.sqlite3"}}
@@ -20,7 +21,7 @@ MIDDLEWARE = [
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "django.contrib.auth.middleware.AuthenticationMiddleware",
     "django.contrib.messages.middleware.MessageMiddleware",
-    "twofactor.refusals.RefusalMiddleware",
+    "twofactor.middleware.PermitMiddleware",  # must be last, because it calls the view
 ]
 TEMPLATES = [{
     "BACKEND": "django.template.backends.django.DjangoTemplates",

@@ -1,14 +1,16 @@
-"""Registers, renames and deletes users, changes their passwords, and turns their two-factor authentication off."""
-from django.contrib import auth, messages
+"""Registers, renames and deletes users, and changes their passwords."""
+from django.contrib import auth
+from django.contrib.auth.decorators import login_required
 from django.contrib.auth.forms import PasswordChangeForm, UserCreationForm
 from django.forms import modelform_factory
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_POST
 
+from .factors import make_change, report_outcome
 from .models import User
-from .signin import ask_for_step_up, has_fresh_step_up, require_account
-from .strongroom import Account
+from .signin import begin_sign_in, sign_out
+from .strongroom import ask, read_account
 
 RegistrationForm = modelform_factory(User, UserCreationForm, fields=["username"])
 NameForm = modelform_factory(User, fields=["username"])
@@ -18,13 +20,11 @@ def register_user(request: HttpRequest) -> HttpResponse:
     form = RegistrationForm(request.POST or None)
     if not form.is_valid():
         return render(request, "form.html", {"title": "Register", "form": form})
-
-    auth.login(request, form.save())
-    return redirect("/")
+    return begin_sign_in(request, form.save())
 
 
-@require_account
-def rename_user(request: HttpRequest, account: Account) -> HttpResponse:
+@login_required
+def rename_user(request: HttpRequest) -> HttpResponse:
     """Changes the username. Strongroom needn't be told, because it knows the user by their id."""
     form = NameForm(request.POST or None, instance=request.user)
     if not form.is_valid():
@@ -34,52 +34,32 @@ def rename_user(request: HttpRequest, account: Account) -> HttpResponse:
     return redirect("/")
 
 
-@require_account
-def change_password(request: HttpRequest, account: Account) -> HttpResponse:
-    """Changes the password. Strongroom is told first, so that no sign-in with the old one can be finished later."""
+@login_required
+def change_password(request: HttpRequest) -> HttpResponse:
+    """Changes the password. Strongroom is told first, so that nothing that began with the old one goes on."""
     form = PasswordChangeForm(request.user, request.POST or None)
     if not form.is_valid():
         return render(request, "form.html", {"title": "Change password", "form": form})
 
-    if account.has_two_factor():
-        account.call("POST", "/password-changes", {})
-    form.save()
-
-    auth.logout(request)
-    messages.info(request, "Sign in with your new password.")
-    return redirect("/sign-in")
-
-
-@require_POST
-@require_account
-def turn_off_two_factor(request: HttpRequest, account: Account) -> HttpResponse:
-    if not delete_account(request, account):
-        return ask_for_step_up(request, account)
-
-    request.session.pop("step_up", None)
-    request.session.pop("proof", None)  # all other sessions end with their factors
+    ask(request, request.user, "POST /password-changes", {})
+    auth.update_session_auth_hash(request, form.save())
     return redirect("/")
 
 
 @require_POST
-@require_account
-def delete_user(request: HttpRequest, account: Account) -> HttpResponse:
-    if not delete_account(request, account):
-        return ask_for_step_up(request, account)
+@login_required
+def sign_out_everywhere(request: HttpRequest) -> HttpResponse:
+    return make_change(request, "DELETE /sessions/all")
+
+
+@require_POST
+@login_required
+def delete_user(request: HttpRequest) -> HttpResponse:
+    if read_account(request.user):
+        answer = ask(request, request.user, "DELETE")
+        if answer["outcome"] != "done":
+            report_outcome(request, answer)
+            return redirect("/")
 
     request.user.delete()
-    auth.logout(request)
-    return redirect("/sign-in")
-
-
-def delete_account(request: HttpRequest, account: Account) -> bool:
-    """Deletes the account in Strongroom with all its factors. Returns False if the user must step up first."""
-    if account.has_two_factor() and not has_fresh_step_up(request):
-        return False  # the request would start a wait of seven days, after which a stolen session could finish it
-
-    # Clear the record first. Otherwise, a lost answer would leave an enrolled user without an account, and locked out.
-    request.user.set_enrolled(False)
-    try:
-        return bool(account.delete()["outcome"] == "done")
-    finally:
-        request.user.set_enrolled(account.has_two_factor())
+    return sign_out(request)

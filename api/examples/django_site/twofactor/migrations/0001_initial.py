@@ -10,7 +10,7 @@ class Migration(migrations.Migration):
         migrations.CreateModel("User", [
             ("id", models.UUIDField(primary_key=True, default=uuid.uuid4, serialize=False)),
             ("username", models.CharField(max_length=64, unique=True, validators=[validate_slug])),
-            ("session_generation", models.PositiveIntegerField(default=0)),
+            ("mark", models.CharField(max_length=64, default="")),
             ("password", models.CharField("password", max_length=128)),
             ("last_login", models.DateTimeField("last login", blank=True, null=True)),
         ]),

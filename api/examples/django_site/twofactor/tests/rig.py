@@ -6,21 +6,41 @@ import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from io import StringIO
 from pathlib import Path
+from unittest.mock import patch
 from urllib.parse import parse_qs, urlsplit
 
-from django.test import Client, override_settings
+from django.core.management import call_command
+from django.test import Client, TestCase, override_settings
 
 from ..strongroom import JSON, send_request
+from .specification import send_specified_request
 
 PASSWORD = "correct horse"
+WELCOME, CODE_PAGE, PASSWORD_PAGE, WRONG = "Welcome, ann", "Enter your code", "<h1>Sign in", "The code is wrong"
+QR_PAGE, BACKUP_CODES_PAGE = "Set up your app", "Print your backup codes"
+DAY = 24 * 3600
+
+
+@override_settings(PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"])  # for speed
+class SiteTest(TestCase):
+    """Runs the site against a real node."""
+
+    flags: list[str] = []
+    server: JSON
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.server = cls.enterClassContext(run_strongroom(*cls.flags))
+        cls.enterClassContext(patch("twofactor.strongroom.send_request", send_specified_request))
 
 
 @contextmanager
-def run_strongroom() -> Iterator[JSON]:
+def run_strongroom(*flags: str) -> Iterator[JSON]:
     """Starts a temporary node with an agent, and points the site at it."""
-    command = [os.environ.get("STRONGROOM_BINARY", "strongroom"), "dev", "--output", "json"]
-    command += ["--policy", "enforce_step_ups=true"]
+    command = [os.environ.get("STRONGROOM_BINARY", "strongroom"), "dev", "--output", "json", *flags]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         try:
             assert process.stdout
@@ -32,15 +52,19 @@ def run_strongroom() -> Iterator[JSON]:
             process.terminate()
 
 
+def run_support(action: str, name: str = "ann") -> str:
+    """Runs an administrator's command, and returns its output."""
+    return str(call_command("support", action, name, stdout=StringIO()))
+
+
 def advance_clock(seconds: int) -> None:
     """Lets time pass for the node."""
-    headers = {"Content-Type": "application/json"}
-    status, answer = send_request("POST", "/dev/clock", {"advance_seconds": seconds}, headers)
+    status, answer = send_request("POST", "/dev/clock", {"advance_seconds": seconds}, {})
     assert status == 200, answer
 
 
-def read_texted_code(server: JSON) -> str:
-    """Returns the code in the newest text."""
+def read_sms_code(server: JSON) -> str:
+    """Returns the code in the newest SMS."""
     messages = [json.loads(line) for line in Path(server["messages"]).read_bytes().splitlines()]
     codes: list[str] = [message["data"]["parts"]["code"] for message in messages if message["type"] == "code.send"]
     return codes[-1]
@@ -74,11 +98,15 @@ class Browser:
         self.page = self.client.post(path, fields, follow=True).content.decode()
         return self
 
+    def copy_cookies(self) -> "Browser":
+        """Returns another browser that has this one's cookies."""
+        other = Browser()
+        other.client.cookies = copy.deepcopy(self.client.cookies)
+        return other
+
     def double_click(self, path: str, **fields: str) -> "Browser":
         """Sends a form twice. A browser discards the first response, with its cookies."""
-        first = Client()
-        first.cookies = copy.deepcopy(self.client.cookies)
-        first.post(path, fields)
+        self.copy_cookies().client.post(path, fields)
         return self.post(path, **fields)
 
     def find_text(self, pattern: str) -> str:
@@ -100,13 +128,21 @@ class Browser:
     def enter_password(self, name: str = "ann") -> "Browser":
         return self.post("/sign-in", username=name, password=PASSWORD)
 
+    def change_password(self) -> "Browser":
+        return self.post("/password", old_password=PASSWORD, new_password1="staple", new_password2="staple")
+
     def scan_qr_code(self) -> App:
-        return App(self.post("/app").find_text(r'otpauth:[^"]+').replace("&amp;", "&"))
+        return App(self.find_text(r'otpauth:[^"]+').replace("&amp;", "&"))
 
     def enrol_app(self) -> App:
-        app = self.scan_qr_code()
-        self.submit("/app/", code=app.make_code()).expect("Print your backup codes")
+        app = self.post("/app").scan_qr_code()
+        self.post("/first-code", code=app.make_code()).expect(BACKUP_CODES_PAGE)
         return app
+
+    def remove_first(self, kind: str) -> "Browser":
+        """Clicks Remove beside the oldest credential of a kind."""
+        row = self.get("/").find_text(rf'(?s)\n  {kind} .*?/remove/\w+')
+        return self.post(row[row.index("/remove/"):])
 
     def read_backup_codes(self) -> list[str]:
         return self.find_text(r"(?<=<pre>)[^<]+").split()
