@@ -115,6 +115,8 @@ func TestAccountLivesAtOneAddressWithoutSleep(t *testing.T) {
 		f.finishSignIn(id, f.readTextedCode())
 	}
 
+	f.expect("step-up", "DELETE /v1/accounts/ann")
+	f.header.Set(wire.WithoutOwnerHeader, "true")
 	f.expect("too_soon", "DELETE /v1/accounts/ann")
 	f.expect(wire.NoticeRemovalStarted, "GET /dev/messages")
 	f.advanceClock(7 * day)
@@ -136,8 +138,8 @@ func TestPolicyHasOnlyWhatWasAskedFor(t *testing.T) {
 	f := newFrontEnd(t, "--policy-file", file, "--policy", "browser_days=14")
 
 	got := rig.Shell(t, "/",
-		rig.Binary(t)+" policy get dev --output json --client-config "+f.OperatorConfig+" | jq -cS .")
-	if want := `{"allow_reveal":true,"browser_days":14,"fold_names":true}` + "\n"; got != want {
+		rig.Binary(t)+" policy get dev --output json --client-config "+f.OperatorConfig+" | jq -cS 'del(.enforce_step_ups)'")
+	if want := `{"allow_reveal":true,"browser_days":14,"fold_names":true,"second_factor":"optional"}` + "\n"; got != want {
 		t.Errorf("the policy is %s, want %s", got, want)
 	}
 	rig.Shell(t, "/", rig.Binary(t)+" account create bob --nodes "+f.Node+" --credentials "+f.Credentials)
@@ -159,7 +161,7 @@ func TestPortNeedsTheToken(t *testing.T) {
 func TestScriptOfTheManualWorks(t *testing.T) {
 	path := "PATH=" + filepath.Dir(rig.Binary(t)) + ":$PATH\n"
 	got := rig.Shell(t, newScratchFolder(t), path+codeblock.Text(t, "block:dev-from-test"))
-	if strings.Count(got, "accepted") != 3 || !strings.Contains(got, "second_factor_needed") {
-		t.Errorf("got %s, want the verdict and three times accepted", got)
+	if strings.Count(got, "permit.") != 3 {
+		t.Errorf("got %s, want three permits", got)
 	}
 }

@@ -26,7 +26,7 @@ func TestPackagedDevServersRunSideBySideWithoutRoot(t *testing.T) {
 	servers := []*rig.Program{rig.Start(t, "env", command...), rig.Start(t, "env", command...)}
 
 	for _, server := range servers {
-		expectPrintedLineToWorkOnce(t, server)
+		expectPrintedSignInToWorkOnce(t, server)
 	}
 	for _, server := range servers {
 		peak := readPeakMegabytes(t, server.PID())

@@ -30,14 +30,14 @@ func awaitEntries(t *testing.T, dir string, want int) {
 	})
 }
 
-func TestPrintedLineWorks(t *testing.T) {
+func TestPrintedSignInWorks(t *testing.T) {
 	dir := newScratchFolder(t)
 	const uri = "otpauth://hotp/x?secret=JBSWY3DPEHPK3PXP&counter=7&digits=8&algorithm=SHA256"
-	expectPrintedLineToWorkOnce(t, startIn(t, dir, "--account", "o'neil@example.com="+uri, "--policy", "managed=true"))
+	expectPrintedSignInToWorkOnce(t, startIn(t, dir, "--account", "o'neil@example.com="+uri, "--policy", "managed=true"))
 
-	line := startIn(t, dir, "--account", "ann=JBSWY3DPEHPK3PXP").Await(`  (curl .*)\n`)
-	if got := rig.Shell(t, "/", line); !strings.Contains(got, `"outcome":"accepted"`) {
-		t.Errorf("the line for TOTP gives %s", got)
+	lines := startIn(t, dir, "--account", "ann=JBSWY3DPEHPK3PXP").Await(printedSignIn)
+	if got := rig.Shell(t, "/", lines); !strings.Contains(got, `"permit":`) {
+		t.Errorf("the sign-in with TOTP gives %s", got)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestStartRemovesOnlyFoldersOfKilledServers(t *testing.T) {
 	next.Stop()
 
 	expectEntries(t, dir, 2)
-	expectPrintedLineToWorkOnce(t, living)
+	expectPrintedSignInToWorkOnce(t, living)
 }
 
 func TestFailedStartSaysWhyAndLeavesNothing(t *testing.T) {

@@ -39,13 +39,16 @@ func expectEntries(t *testing.T, dir string, want int) {
 	}
 }
 
-// expectPrintedLineToWorkOnce pastes the server's curl line into a shell twice.
-func expectPrintedLineToWorkOnce(t *testing.T, server *rig.Program) {
+// printedSignIn matches the lines that the server offers for pasting.
+const printedSignIn = `not for real accounts(?s:.*)\n(  ask\(\) .*'http://127\.0\.0\.1:.*\n.*\n.*)\n`
+
+// expectPrintedSignInToWorkOnce pastes the server's sign-in into a shell twice.
+func expectPrintedSignInToWorkOnce(t *testing.T, server *rig.Program) {
 	t.Helper()
-	line := server.Await(`(?s)not for real accounts.*\n  (curl 'http://127\.0\.0\.1:[^\n]*)\n`)
-	for _, want := range []string{`"outcome":"accepted"`, `"outcome":"wrong"`} {
-		if got := rig.Shell(t, "/", line); !strings.Contains(got, want) {
-			t.Errorf("the printed line gives %s, want %s", got, want)
+	lines := server.Await(printedSignIn)
+	for _, want := range []string{`"permit":`, `"outcome":"wrong"`} {
+		if got := rig.Shell(t, "/", lines); !strings.Contains(got, want) {
+			t.Errorf("the printed sign-in gives %s, want %s", got, want)
 		}
 	}
 }

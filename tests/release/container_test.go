@@ -75,7 +75,7 @@ func testDevInContainer(t *testing.T) {
 
 	name := fmt.Sprint("strongroom-test-", time.Now().UnixNano())
 	server := rig.Start(t, "runc", "--root", dir+"/state", "run", "--bundle", dir+"/bundle", name)
-	expectation{says: `"outcome":"accepted"`}.check(t, dir, server.Await(`  (curl .*)\n`))
+	expectation{says: `"permit":`}.check(t, dir, server.Await(`(  ask\(\) .*\n.*\n.*)\n`))
 	expectation{says: "ready"}.check(t, dir,
 		"curl -fsS -H 'Host: strongroom:7303' -H 'Authorization: Bearer test' http://127.0.0.1:7303/readyz")
 

@@ -18,8 +18,8 @@ func newDevCommand(t *term.Terminal, version string) *cobra.Command {
 		Long: `Runs one node on a temporary SoftHSM token, and an agent for the tenant dev. It needs no root, and reads no
 configuration. Don't use it for real accounts: its keys are in files, and it deletes everything when it exits.
 
-When it is ready, it prints a curl line, or with --output json its addresses in one line. It runs until SIGTERM or
-Ctrl-C. The tenant has the default policy and allow_reveal.
+When it is ready, it prints a sign-in with curl and jq, or with --output json its addresses in one line. It runs until
+SIGTERM or Ctrl-C. The tenant has the default policy and allow_reveal.
 
 A test needs no sleep. SMS messages and notices are in a file before the agent answers the request that causes them, and
 POST /dev/clock moves the node's time. See "Test without sleeping" in dev.md.`,

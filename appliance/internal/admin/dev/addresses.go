@@ -27,13 +27,13 @@ socket    %[3]s
 messages  %[4]s
 operator  --client-config %[5]s
 
-Check a code of %[6]s, whose seed is %[7]s. A code works once:
+Sign in %[6]s, whose seed is %[7]s. A code works once:
 
-  curl '%[1]s/v1/accounts/%[8]s/verifications' -H 'Authorization: Bearer %[2]s' ` +
-	`-H 'Content-Type: application/json' -d '{"code": "%[9]s"}'
+  ask() { curl -sS '%[1]s/v1/accounts/%[8]s/'"$1" -H 'Authorization: Bearer %[2]s' --json "$2"; }
+  id=$(ask sign-ins '{"mark": ""}' | jq -r .id)
+  ask verifications '{"sign_in": "'$id'", "code": "%[9]s"}'
 
-That request is not a sign-in, and its answer has no "proof". To let a user in, read the account's "verdict",
-and begin a sign-in: see "A first sign-in" in api.md.
+Let a user in only if an answer has a "permit". See "A first sign-in" in api.md.
 
 Strongroom is ready. Ctrl-C ends it.
 `
