@@ -9,25 +9,33 @@ import (
 // example is a request and its answer, for the documentation.
 type example struct{ request, answer any }
 
+const (
+	exampleSignInID = "mfzgk5dfon2gs3th.kq3vw7xd2hn5tc4y"
+	examplePermit   = "permit.oQKkARsAAAGZ"
+	exampleMark     = "mark.3q2-7wAAAAEAAAAAAAAAAAAAAAABAA"
+)
+
 var exampleTime = time.Date(2026, 7, 1, 9, 0, 0, 0, time.UTC)
 
-func exampleSignIn(state string, entry int64) *wire.SignIn {
+func exampleAllowedSignIn() *wire.SignIn {
 	return &wire.SignIn{
-		ID: "mfzgk5dfon2gs3th", State: state, Purpose: wire.PurposeDevice, Protection: wire.ProtectionTwoFactor,
+		ID: "mfzgk5dfon2gs3th", State: wire.SignInAllowed, Purpose: wire.PurposeDevice, Protection: wire.ProtectionTwoFactor,
 		Nonce:   []byte("\xaf\xb5\xd0\x7a\xd6\x5b\x52\xc1\xef\xef\xca\x9a\x03\x3e\xb6\x66"),
 		Device:  &wire.Device{Kind: "computer", Name: "Alice's new Mac", Platform: "macOS", SystemVersion: "26.1"},
 		Place:   &wire.Place{Label: "Zürich, Switzerland", Latitude: 47.4, Longitude: 8.5, AccuracyKM: 50, Approximate: true},
 		Devices: true, Phones: []wire.PhoneChoice{{ID: "k2v5qhxn7ayd3wcr", Masked: "•••• •• 67"}},
-		BegunAt: exampleTime, ExpiresAt: exampleTime.Add(10 * time.Minute), Entry: entry,
+		BegunAt: exampleTime, ExpiresAt: exampleTime.Add(10 * time.Minute),
 	}
 }
 
 // examples of the operations, by their names.
 var examples = map[string][]example{
-	"begin-sign-in": {{wire.NewSignIn{
-		Address: "203.0.113.7", Device: &wire.Device{Kind: "computer", Name: "Alice's new Mac", Platform: "macOS", SystemVersion: "26.1"},
-	}, exampleSignIn(wire.SignInOpen, 4709)}},
-	"get-sign-in": {{nil, exampleSignIn(wire.SignInAllowed, 0)}},
+	"begin-sign-in": {{wire.NewSignIn{Mark: new("")}, &wire.SignIn{
+		Mark: exampleMark, ID: exampleSignInID, State: wire.SignInOpen, Purpose: wire.PurposeBrowser,
+		Protection: wire.ProtectionOff, Phones: []wire.PhoneChoice{{ID: "k2v5qhxn7ayd3wcr", Masked: "•••• •• 67"}},
+		BegunAt: exampleTime,
+	}}},
+	"get-sign-in": {{nil, exampleAllowedSignIn()}},
 	"decide-sign-in": {{wire.Decision{Decision: wire.Allow, Signed: &wire.Signed{
 		By: "c4tq7m2zyh5wn8kd", TimeMS: exampleTime.UnixMilli(), Signature: []byte("the signature, ASN.1 DER"),
 	}}, nil}},
@@ -40,13 +48,16 @@ var examples = map[string][]example{
 		wire.NewCredential{Phone: &wire.Phone{Number: wire.NewSecret("+41445550167"), Channel: wire.ChannelText}},
 		&wire.Answer{Outcome: wire.Sent, Entry: 4702, Issued: &wire.Issued{Credential: "k2v5qhxn7ayd3wcr"}},
 	}},
-	"confirm-credential": {{wire.Confirmation{Code: wire.NewSecret("392886")}, &wire.Answer{Outcome: wire.Done, Entry: 4703}}},
+	"confirm-credential": {{
+		wire.Confirmation{Code: wire.NewSecret("392886")},
+		&wire.Answer{Outcome: wire.Done, Permit: wire.NewSecret(examplePermit), Mark: exampleMark, Entry: 4703},
+	}},
 	"send-code": {{
-		wire.CodeRequest{SignIn: "mfzgk5dfon2gs3th", Phone: "k2v5qhxn7ayd3wcr", Channel: wire.ChannelText},
+		wire.CodeRequest{SignIn: exampleSignInID, Phone: "k2v5qhxn7ayd3wcr"},
 		&wire.Answer{Outcome: wire.Sent, Entry: 4710},
 	}},
-	"verify": {{wire.Verification{Code: wire.NewSecret("392886"), SignIn: "mfzgk5dfon2gs3th"}, &wire.Answer{
-		Outcome: wire.Accepted, Entry: 4711, Method: "otp", Credential: "c4tq7m2zyh5wn8kd",
-		Proof: &wire.Proof{Credential: "c4tq7m2zyh5wn8kd", Generation: "5f1b7c0de2a94c3880d6b1a7e49f2c35", Purpose: wire.PurposeDevice},
-	}}},
+	"verify": {{
+		wire.Verification{Code: wire.NewSecret("392886"), SignIn: exampleSignInID},
+		&wire.Answer{Outcome: wire.Accepted, Permit: wire.NewSecret(examplePermit), Mark: exampleMark, Entry: 4711},
+	}},
 }
