@@ -19,21 +19,40 @@ func (d *Decision) updateDependants(policy Policy, prev *State, cmd *Command) {
 	d.logDroppedPhones(prev, cmd)
 
 	next.Dependants = copyWithout(next.Dependants, func(x Dependant) bool { return !next.canBeDependant(x.Credential) })
-	d.recordDependant(prev, cmd)
+	d.recordDependant(policy, prev, cmd)
 }
 
-// recordDependant records which factor authorised the trusted browser or unfinished enrolment that the command has
-// added. d.Next must be set.
-func (d *Decision) recordDependant(prev *State, cmd *Command) {
-	next, id, stepUp := d.Next, d.Result.Credential, prev.SignIn(cmd.FindStepUp())
-	if stepUp == nil || stepUp.End != Verified || cmd.addsWithoutOwnersProof() || !next.canBeDependant(id) {
+// passwordAlone is the Factor of a Dependant that a front-end has added without a step-up.
+const passwordAlone = "password"
+
+// recordDependant records what authorised the trusted browser or unfinished enrolment that the command has added. d.Next
+// must be set.
+func (d *Decision) recordDependant(policy Policy, prev *State, cmd *Command) {
+	next, id, factor := d.Next, d.Result.Credential, prev.findAuthorisingFactor(policy, cmd)
+	if factor == "" || !next.canBeDependant(id) {
 		return
 	}
 
 	if !prev.hasCredential(id) || d.hasAddedAgain(cmd, id) {
 		others := copyWithout(next.Dependants, func(x Dependant) bool { return x.Credential == id })
-		next.Dependants = append(others, Dependant{Credential: id, Factor: stepUp.Prover()})
+		next.Dependants = append(others, Dependant{Credential: id, Factor: factor})
 	}
+}
+
+// findAuthorisingFactor returns the factor on whose proof the command adds a credential, or "". If a front-end adds one
+// without a step-up, that is passwordAlone. Otherwise, whoever had the old password could finish an enrolment after
+// the owner has changed it. Only a front-end's command can create its account, so a QR code that an administrator has
+// handed out rests on nothing.
+func (s *State) findAuthorisingFactor(policy Policy, cmd *Command) string {
+	switch stepUp := s.SignIn(cmd.FindStepUp()); {
+	case cmd.addsWithoutOwnersProof():
+		return ""
+	case stepUp != nil && stepUp.End == Verified:
+		return stepUp.Prover()
+	case policy.Level >= LevelPermits && cmd.CreatesAccount(policy):
+		return passwordAlone
+	}
+	return ""
 }
 
 // listFactorsClosedSince lists the factors that were suspended, removed or replaced since the former state.

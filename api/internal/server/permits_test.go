@@ -429,6 +429,19 @@ func TestUserEnrolsWhereASecondFactorIsRequired(t *testing.T) {
 	problem(t, errorOf(s.turnOff()), "policy")
 }
 
+func TestNewPasswordEndsAnEnrolmentThatBeganWithTheOldOne(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
+	thief := &siteSession{siteUser: u}
+	app := thief.addApp()
+
+	expect(t, wire.Done)(u.ChangePassword(t.Context(), u.name, wire.PasswordChange{}))
+
+	problem(t, errorOf(thief.confirm(app, u.nextCode())), "not-found")
+	if refusal := u.refusal(); refusal != "enrolment-needed" {
+		t.Errorf("the owner's sign-in gets %q, want enrolment-needed", refusal)
+	}
+}
+
 func TestToolsAndTheLastReleaseGetNotFound(t *testing.T) {
 	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
 	raw, url := u.rig.raw(t, "tenant/"+u.tenant+"/frontend/raw"), "https://"+u.rig.addr+"/v1/accounts/typo"

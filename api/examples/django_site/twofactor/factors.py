@@ -7,9 +7,8 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_POST
 
 from .models import User
-from .strongroom import JSON, Problem, ask, read_account
+from .strongroom import JSON, ask, read_account
 
-PASSWORD_CHANGED = {"type": "permit-ended", "status": 403, "title": "The password has changed"}
 OUTCOMES = {
     "done": "Done.",
     "sent": "The SMS is on its way.",
@@ -103,8 +102,4 @@ def find_user(request: HttpRequest) -> User:
     if user.is_authenticated:
         return user
 
-    waiting = request.session["waiting_user"]
-    user = get_object_or_404(User, id=waiting["id"])
-    if user.get_session_auth_hash() != waiting["password"]:  # otherwise, the old password could finish an enrolment
-        raise Problem(PASSWORD_CHANGED)
-    return user
+    return get_object_or_404(User, id=request.session["waiting_user"])

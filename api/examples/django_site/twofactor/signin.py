@@ -33,7 +33,7 @@ def begin_sign_in(request: HttpRequest, user: User) -> HttpResponse:
     if "permit" in answer:
         return welcome_user(request, user, answer)
 
-    request.session["waiting_user"] = {"id": str(user.id), "password": user.get_session_auth_hash()}
+    request.session["waiting_user"] = str(user.id)
     request.session.set_expiry(WAITING_SECONDS)
     if answer.get("can_enrol"):
         return show_qr_code(request, user)

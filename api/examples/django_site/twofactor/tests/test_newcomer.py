@@ -91,7 +91,8 @@ class RequiredFactorTest(SiteTest):
 
     def test_new_password_ends_an_enrolment_that_began_with_the_old_one(self) -> None:
         run_support("reset-password")
-        self.laptop.post("/first-code", code=self.app.make_code()).expect(PASSWORD_PAGE)
+        self.laptop.post("/first-code", code=self.app.make_code())
+        self.laptop.get("/").expect(PASSWORD_PAGE)
 
     def test_owner_cannot_turn_two_factor_off(self) -> None:
         self.laptop.post("/first-code", code=self.app.make_code())
