@@ -185,6 +185,7 @@ func (p *person) state() *account.State {
 // forge commits a command in the name of the front-end.
 func (p *person) forge(kind func(*account.Command)) account.Result {
 	cmd := must(p.node.Command(node.Caller{Identity: "spiffe://" + p.Identity.TrustDomain + "/tenant/" + p.Name + "/frontend/web", Tenant: p.Name}, "", p.Account))
+	cmd.HasStepUpSecret = true // a node can say that it has checked one
 	kind(cmd)
 	result, _, err := p.node.Propose(context.Background(), cmd)
 	return must(result, err)

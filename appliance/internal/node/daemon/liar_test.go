@@ -321,7 +321,8 @@ func forgesChanges(t *testing.T, alice, bob *person) {
 		try("remove a key", func(c *account.Command) { c.Remove = &account.Remove{Credential: p.ids[1], SignIn: proof} })
 		try("lose a key", func(c *account.Command) { c.Lose = &account.Lose{Device: p.ids[0], SignIn: proof} })
 		try("end keys only", func(c *account.Command) { c.SetKeysOnly = &account.SetKeysOnly{SignIn: proof} })
-		try("delete", func(c *account.Command) { c.Delete = &account.Delete{SignIn: proof} })
+		try("turn off", func(c *account.Command) { c.TurnOff = &account.TurnOff{SignIn: proof, WithoutOwner: true} })
+		try("delete", func(c *account.Command) { c.Delete = &account.Delete{SignIn: proof, WithoutOwner: true} })
 		try("create", func(c *account.Command) { c.Create = &account.Create{} })
 		try("invite", func(c *account.Command) { c.Invite = &account.Invite{Hash: token, Expires: c.Time + 60_000} })
 		add("redeem", "token")
@@ -343,8 +344,10 @@ func forgesChanges(t *testing.T, alice, bob *person) {
 			t.Errorf("with %s, the liar can %q", name, done)
 		}
 	}
-	want := []string{"add a key", "add an app", "remove a key", "lose a key", "delete", "create", "invite", "redeem"}
-	if done := changes(bob, ""); !slices.Equal(done, want) {
+	want := []string{"add a key", "add an app", "remove a key", "lose a key", "turn off", "delete", "create", "invite", "redeem"}
+	bob.begin("claimed", account.ForChange, account.ChallengeRequest{})
+	bob.claim("claimed")
+	if done := changes(bob, "claimed"); !slices.Equal(done, want) {
 		t.Errorf("control: on an account that takes codes, the liar can only %q", done)
 	}
 	carol := alice.person(t, alice.Tenant, true)
