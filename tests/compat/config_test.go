@@ -238,6 +238,9 @@ func (p *product) policyKeys(t *testing.T, f, known facts) {
 		if !ok {
 			value = "{}"
 		}
+		if strings.HasSuffix(key, "_step_ups") { // these can't be false
+			value = "true"
+		}
 		if settings.at(key)["format"] == "date-time" {
 			value = `"0001-01-01T00:00:00Z"`
 		}

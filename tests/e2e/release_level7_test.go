@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 

@@ -167,7 +167,7 @@ func (d *document) add(tag string, o operation) *huma.Operation {
 	if o.changesAccount() {
 		op.Parameters = append(op.Parameters, idempotencyKeyParameter)
 	}
-	if o.takesStepUp() {
+	if o.changesAccount() && o.allowed&enroller != 0 {
 		op.Parameters = append(op.Parameters, stepUpParameter)
 	}
 	if o.name == deleteAccountOperation.name || o.name == turnOffOperation.name {
