@@ -54,7 +54,7 @@ func (a *API) deleteAccount(ctx context.Context, c *call, _ *none) (*wire.Answer
 			"the header Even-If-Suspended: true"}
 	case err != nil:
 		return nil, explainRefusedRemoval(err)
-	case hasLevel && answer.Outcome == wire.Done:
+	case c.Permit != nil && answer.Outcome == wire.Done: // the old mark has let this user in
 		answer.Mark = permit.WriteMark(account.Mark{})
 	}
 	return answer, nil
@@ -83,9 +83,7 @@ func (a *API) turnOffTwoFactor(ctx context.Context, c *call, _ *none) (*wire.Ans
 		return answer, nil
 	}
 
-	if answer.Mark, err = a.writeNextMark(ctx, c, account.Mark{}); err != nil {
-		return nil, err
-	}
+	// Support's answer has no mark, because the front-end's may have a suspension that a restore has lost.
 	return answer, a.addNextPermit(ctx, c, cmd, answer)
 }
 
@@ -96,18 +94,4 @@ func explainRefusedRemoval(err error) error {
 	}
 	return detailedError{err, "have the owner finish a sign-in with the purpose change, and send its permit as " +
 		"Step-Up. Your support sends the header Without-Owner: true instead, which begins a wait"}
-}
-
-// writeNextMark returns the mark that replaces a front-end's after the call's newest command.
-func (a *API) writeNextMark(ctx context.Context, c *call, old account.Mark) (string, error) {
-	state, err := a.readAccount(ctx, c)
-	if err != nil {
-		return "", err
-	}
-
-	policy, err := a.node.PolicyWithLevel(c.Tenant)
-	if err != nil {
-		return "", err
-	}
-	return permit.WriteMark(state.UpdateMark(policy, old, a.node.Time())), nil
 }

@@ -95,7 +95,10 @@ func validateOfficersAct(r *wire.Resets) error {
 		{"accounts", len(r.Accounts) > 0, "unlock resume remove invite pass_hours"}, {"link", r.Link != nil, ""},
 	}
 	acts := []extraField{
-		{"unlock", r.Unlock}, {"resume", r.Resume}, {"remove", r.Remove}, {"invite", r.Invite},
+		{"unlock", r.Unlock},
+		{"resume", r.Resume},
+		{"remove", r.Remove},
+		{"invite", r.Invite},
 		{"pass_hours", r.PassHours != 0},
 	}
 	if err := validateChoice(choices, acts...); err != nil {

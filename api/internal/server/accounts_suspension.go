@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"strongroom.internal/api/internal/permit"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
@@ -124,4 +125,18 @@ func markSuspended(state *account.State, list []wire.Credential) []wire.Credenti
 		}
 	}
 	return list
+}
+
+// writeNextMark returns the mark that replaces a front-end's after the call's newest command.
+func (a *API) writeNextMark(ctx context.Context, c *call, old account.Mark) (string, error) {
+	state, err := a.readAccount(ctx, c)
+	if err != nil {
+		return "", err
+	}
+
+	policy, err := a.node.PolicyWithLevel(c.Tenant)
+	if err != nil {
+		return "", err
+	}
+	return permit.WriteMark(state.UpdateMark(policy, old, a.node.Time())), nil
 }
