@@ -43,8 +43,12 @@ func (a *API) checkPermit(ctx context.Context, c *call, r *wire.PermitCheck) (no
 		return none{}, nil
 	}
 
+	// The password stops being enough if an account with a similar name appears.
 	hasNamesake, err := a.isWaiverEndedByNamesake(c, policy, state)
-	if hasNamesake {
+	if err == nil && state == nil {
+		err = a.checkSpelling(c)
+	}
+	if hasNamesake || errors.Is(err, errOtherCase) {
 		return none{}, errPermitEnded
 	}
 	return none{}, err

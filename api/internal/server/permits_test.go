@@ -341,7 +341,11 @@ func TestMarkRefusesWhatAnotherClusterDoesNotKnow(t *testing.T) {
 			prepare(u)
 			u.moveToEmptyTenant()
 
-			(&siteSession{siteUser: u}).changePassword() // which must not overwrite the mark
+			// None of these may overwrite the mark.
+			support, ctx := &siteSession{siteUser: u}, client.WithoutOwner(t.Context())
+			support.changePassword()
+			expect(t, wire.Done)(support.keep(u.TurnOffTwoFactor(ctx, u.name)))
+			expect(t, wire.Done)(support.keep(u.DeleteAccount(ctx, u.name)))
 			if got := u.refusal(); got != "behind-mark" {
 				t.Errorf("the sign-in gets %q", got)
 			}
@@ -455,6 +459,19 @@ func TestToolsAndTheLastReleaseGetNotFound(t *testing.T) {
 		if read.problem() != "not-found" || suspension.problem() != "not-found" {
 			t.Errorf("%s gets %s and %s", name, read.body, suspension.body)
 		}
+	}
+}
+
+func TestAccountEndsThePasswordOnlyPermitsOfOtherSpellings(t *testing.T) {
+	owner := newSiteUser(t, wire.Policy{})
+	thief := *owner
+	thief.name = "U-Ann"
+	session := thief.openWithPassword()
+
+	owner.enrol()
+
+	if session.isSignedIn() {
+		t.Error("the password is still enough under another spelling")
 	}
 }
 
