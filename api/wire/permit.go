@@ -15,4 +15,7 @@ const (
 	// KnownAccountsOnlyHeader has a name without an account answered with the problem not-found, and creates none by
 	// itself. It is for tools whose users type names, and for connectors that look for a user's account.
 	KnownAccountsOnlyHeader = "Known-Accounts-Only"
+	// BareChallengeHeader says that the sender computes a passkey's challenge from [BareSignInID], so that the
+	// sign-in's id can have a secret. A request with a mark or a permit implies it.
+	BareChallengeHeader = "Bare-Challenge"
 )

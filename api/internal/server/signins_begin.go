@@ -77,7 +77,10 @@ func (a *API) parseNewSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*
 		begin.HasSecret = begin.Passkey != nil
 		return begin, a.node.NeedLevel(ctx, account.LevelPermits)
 	}
-	return begin, nil
+	if begin.Passkey != nil && c.hasIntent(wire.BareChallengeHeader) {
+		begin.HasSecret, err = a.hasPermitLevel(ctx)
+	}
+	return begin, err
 }
 
 // decideAndBegin lets a user with the right password in, refuses them, or asks for their second factor.

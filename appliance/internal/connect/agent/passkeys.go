@@ -107,6 +107,7 @@ func (h *Handler) prepareBeginning(account string, r *client.RawRequest) answerC
 		return refuseUnreadableRequest
 	}
 
+	r.Header.Set(wire.BareChallengeHeader, "true")
 	begin.Passkey.Random = deriveRandom(r.Header.Get(idempotencyKey))
 	r.Body, _ = wire.Marshal(begin) // it was JSON before
 

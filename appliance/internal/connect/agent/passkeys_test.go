@@ -222,6 +222,21 @@ func TestCodeFinishesASignInThatOffersAPasskey(t *testing.T) {
 	u.wantIn(u.verify(wire.Verification{SignIn: signIn.ID, Code: wire.NewSecret(code)}).Permit)
 }
 
+func TestListedIDIsNoStepUpAtTheSameAgent(t *testing.T) {
+	u := newUser(t, newTenant(t))
+	u.enrol()
+	signIn := u.begin(withPasskey(wire.NewSignIn{Purpose: wire.PurposeChange}))
+	u.verify(u.sign(signIn))
+
+	for stepUp, want := range map[string]string{wire.BareSignInID(signIn.ID): "step-up", signIn.ID: ""} {
+		ctx := client.WithStepUp(t.Context(), stepUp)
+		_, err := u.newAgent().AddCredential(ctx, u.Account, wire.NewCredential{AppPassword: &wire.AppPassword{}})
+		if got := wire.ProblemName(err); got != want {
+			t.Errorf("the step-up %s gets %v, want the problem %q", stepUp, err, want)
+		}
+	}
+}
+
 func TestRememberedBrowserNeedsNoPasskey(t *testing.T) {
 	u := newUser(t, newTenant(t))
 	u.enrol()
