@@ -45,8 +45,8 @@ func TestCodesToPhones(t *testing.T) {
 		t.Errorf("the newest code: %+v", v)
 	}
 	for node := range 3 {
-		if v := alice.Enter(node, second, x); v.Outcome != wire.Ended {
-			t.Errorf("node %d: the code again: %+v", node, v)
+		if v := alice.Enter(node, second, &wire.SignIn{ID: rig.ListedID(x)}); v.Outcome != wire.Ended {
+			t.Errorf("node %d: the code again, from another session: %+v", node, v)
 		}
 	}
 	for _, n := range alice.Pushes.All() {
@@ -165,6 +165,9 @@ func TestACodeWorksOnce(t *testing.T) {
 				wire.Verification{Code: secret(c.codes[i%len(c.codes)]), SignIn: c.signIn})
 			if err != nil {
 				return err.Error()
+			}
+			if v.Replayed { // a double click gets the first click's answer
+				return c.again
 			}
 			return v.Outcome
 		})

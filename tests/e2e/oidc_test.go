@@ -412,10 +412,10 @@ func oidcMethods(rp relyingParty) {
 }
 
 func oidcDomain(rp relyingParty) {
-	seed, v := rp.x.Named("Ann").Import(), rp.visitor()
-	v.open(rp.one, rp.pushed(codeRequest(`ACME\Ann`)), promptPage)
+	seed, v := rp.x.Named("Eve").Import(), rp.visitor()
+	v.open(rp.one, rp.pushed(codeRequest(`ACME\Eve`)), promptPage)
 	back := backIn(v.post(rp.two.URL+"/step/code", "code="+rig.TOTP(rp, seed, time.Now()), backPage))
-	rp.expect(rp.exchange(rp.one, back)["id_token"], claims{"sub": `ACME\Ann`, "strongroom_account": "Ann"})
+	rp.expect(rp.exchange(rp.one, back)["id_token"], claims{"sub": `ACME\Eve`, "strongroom_account": "Eve"})
 }
 
 func oidcSuspendedApp(rp relyingParty) {

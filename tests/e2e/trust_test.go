@@ -249,11 +249,12 @@ func TestThePasswordWasChanged(t *testing.T) {
 // TestAddingNeedsASecondFactor: with its key alone, a front-end adds nothing of its own to an account that has a device
 // or protection, and changes no phone. After a sign-in for it, the person does.
 func TestAddingNeedsASecondFactor(t *testing.T) {
-	x := tenant(t, func(p *wire.Policy) { p.OpenEnrolment = false })
+	x := tenant(t)
 	alice, bob := x.Person(), x.Person()
 	phone := alice.Device()
 	number := bob.Phone("+14155550120")
 	bobs := protect(bob)
+	x.Policy(func(p *wire.Policy) { p.OpenEnrolment = false })
 	ctx := t.Context()
 	own := wire.NewCredential{Device: &wire.Device{PublicKey: newKey(t).Public(), Name: "the front-end's own"}}
 	second := wire.NewCredential{Phone: &wire.Phone{Number: secret("+14155550121"), Channel: wire.ChannelText}}
