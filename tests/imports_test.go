@@ -213,6 +213,7 @@ var apiPackages = map[string]string{
 	"api/internal/attempt": "how the server checks a proof",
 	"api/internal/health":  "the problems that the server reports",
 	"api/internal/limit":   "the server's connections",
+	"api/internal/permit":  "the texts of permits and marks",
 	"api/quota":            "the server's admission of requests",
 	"api/patience":         "the time limits that clients and servers agree on",
 	"api/typed":            "the formats of the secrets that the server issues and checks",

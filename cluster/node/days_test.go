@@ -49,6 +49,7 @@ func (r *rig) priors(t *testing.T, tenant string) map[uint32]machine.Prior {
 func TestEarlierSettingsDieOnTime(t *testing.T) {
 	r, tenant := newRig(t), newTenant()
 	r.connect(t, tenant, machine.ToGateway) // so a phone can be confirmed
+	r.openEnrolment(t, tenant)
 	r.create(t, tenant, "alice")
 	r.phone(t, tenant, "alice", "p1", "+14155550101")
 	r.enrol(t, tenant, "alice", "mac")
@@ -140,6 +141,7 @@ func rigOnChip(t *testing.T, chip swtpm.Chip) *rig {
 func TestEarlierSettingsOfEachDayFitIntoAnInfineon(t *testing.T) {
 	r, tenant := rigOnChip(t, swtpm.Chips["Infineon"]), newTenant()
 	r.connect(t, tenant, machine.ToGateway)
+	r.openEnrolment(t, tenant)
 	var states []*account.State
 	for i := range long.Times(2, 30) {
 		name := fmt.Sprint("person-", i)

@@ -344,9 +344,9 @@ func TestACodeThatAnotherReplacedIsNotSent(t *testing.T) {
 func TestAMessageIsOfUseForADay(t *testing.T) {
 	r, tenant := newRig(t), newTenant()
 	h := r.connect(t, tenant, machine.ToGateway)
-	r.cluster(t, machine.Command{SetPolicy: &machine.SetPolicy{
-		Tenant: tenant, Policy: account.Policy{SignInPolicy: account.SignInPolicy{TellPhones: true}},
-	}})
+	policy := account.Policy{SignInPolicy: account.SignInPolicy{TellPhones: true}}
+	policy.OpenEnrolment = true
+	r.cluster(t, machine.Command{SetPolicy: &machine.SetPolicy{Tenant: tenant, Policy: policy}})
 	for name, x := range map[string]struct {
 		away time.Duration
 		told int
@@ -356,7 +356,9 @@ func TestAMessageIsOfUseForADay(t *testing.T) {
 		r.phone(t, tenant, name, "p2", "+14155550102")
 		r.outbox(t, tenant, machine.ToGateway, 0)
 		h.refusing(everything)
-		r.do(t, tenant, name, func(c *account.Command) { c.EditPhone = &account.EditPhone{Phone: "p1", Remove: true} })
+		r.do(t, tenant, name, func(c *account.Command) { // the other phone's confirmation is the step-up
+			c.EditPhone, c.HasStepUpSecret = &account.EditPhone{Phone: "p1", Remove: true, SignIn: "p2"}, true
+		})
 		r.outbox(t, tenant, machine.ToGateway, 2)
 		r.wait(x.away)
 		h.refusing(nil)

@@ -16,6 +16,7 @@ func TestNumbersOfAnEarlierReleaseAreSealed(t *testing.T) {
 	r, tenant := newRig(t), newTenant()
 	const number = "+14155550101"
 	gateway := r.connect(t, tenant, machine.ToGateway)
+	r.openEnrolment(t, tenant)
 	for name, use := range map[string]func() error{
 		"alice": func() error {
 			caller := node.Caller{Identity: "spiffe://test/tenant/" + tenant + "/frontend/web", Tenant: tenant}

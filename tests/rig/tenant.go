@@ -143,10 +143,7 @@ func (p Person) ProvedWithCode(code string) Person {
 }
 
 // ListedID returns a sign-in's id without its secret, as lists, notices and the log show it.
-func ListedID(x *wire.SignIn) string {
-	id, _, _ := strings.Cut(x.ID, ".")
-	return id
-}
+func ListedID(x *wire.SignIn) string { return wire.BareSignInID(x.ID) }
 
 // StepUp is the person, who names a sign-in as their second factor.
 func (p Person) StepUp(signIn string) Person {

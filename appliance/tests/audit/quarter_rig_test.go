@@ -258,7 +258,7 @@ func (q *quarter) signIn(f *quarterFactor, s quarterSignIn) (id string) {
 		result, count = "Accepted", &f.accepted
 	}
 	*count++
-	q.note("sign-ins", fmt.Sprint(answer.Entry), f.label, result, s.service, country, purpose, id)
+	q.note("sign-ins", fmt.Sprint(answer.Entry), f.label, result, s.service, country, purpose, wire.BareSignInID(id))
 	return id
 }
 

@@ -150,12 +150,12 @@ func (q *quarter) replaceByImportedToken(old *quarterFactor) *quarterFactor {
 	answer, err := q.web.AddCredential(client.WithStepUp(q.t.Context(), id), old.account, wire.NewCredential{Authenticator: &wire.Authenticator{URI: uri}})
 	rig.Check(q.t, err)
 	token := q.addFactor(old, answer, uri)
-	q.note("seeds", fmt.Sprint(answer.Entry), token.label, "Imported", token.id, "the owner's, proved in sign-in "+id)
+	q.note("seeds", fmt.Sprint(answer.Entry), token.label, "Imported", token.id, "the owner's, proved in sign-in "+wire.BareSignInID(id))
 
 	id = q.signIn(token, stepUp)
 	_, err = q.web.RemoveCredential(client.WithStepUp(q.t.Context(), id), old.account, old.id, wire.Removal{})
 	rig.Check(q.t, err)
-	q.note("resets", old.label, "Remove a factor", "frontend web of acme", "the owner's, proved in sign-in "+id)
+	q.note("resets", old.label, "Remove a factor", "frontend web of acme", "the owner's, proved in sign-in "+wire.BareSignInID(id))
 	q.policy.AllowImport = false
 	q.storePolicy("carol")("allow_import", "on", "off")
 	return token

@@ -3,8 +3,10 @@ package audit
 import (
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
+	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/auditreport/reporttest"
 	"strongroom.internal/appliance/internal/base/policysetting"
@@ -20,6 +22,8 @@ func TestAuditReportCallsOutEachWeakeningAndNoTightening(t *testing.T) {
 	q.admit(wire.ClientRequest{Role: "auditor", Name: "jo"})
 	q.advanceTo(0)
 	cases := settingtest.ListCases(t, q.clock.Now().AddDate(0, 0, 10))
+	isAlwaysOn := func(c settingtest.Case) bool { return api.IsStepUpSetting(c.Key) }
+	cases = slices.DeleteFunc(cases, isAlwaysOn)
 	storeAll := func(choose func(settingtest.Case) wire.Policy) {
 		alice, bob := q.openSession("alice"), q.openSession("bob")
 		for i, c := range cases {

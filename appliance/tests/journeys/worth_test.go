@@ -103,7 +103,7 @@ func TestAnotherClientCannotUseThePortalsStepUp(t *testing.T) {
 
 	// The account lists the new phone, whose confirmation is a sign-in too.
 	stepUps := []string{"", s.FindNewestCredential("ann", wire.KindPhone)}
-	listed, _, _ := strings.Cut(s.StepUp("ann", app.NextCode()), ".")
+	listed := wire.BareSignInID(s.StepUp("ann", app.NextCode()))
 	for _, stepUp := range append(stepUps, listed) {
 		request := wire.NewCredential{Authenticator: &wire.Authenticator{}}
 		_, err := s.Frontend.AddCredential(client.WithStepUp(t.Context(), stepUp), "ann", request)
