@@ -5,9 +5,11 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/policysetting"
-	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 )
+
+// levelOfEnforcedStepUps is the feature level from which the cluster checks the step-ups of every tenant.
+const levelOfEnforcedStepUps = 10
 
 // policyHistory follows the settings through all entries that are read, and finds their weakenings. Nodes log a policy
 // only when it is set. So it is known from then until entries are missing.
@@ -86,7 +88,7 @@ func (h *policyHistory) add(e *event, isInPeriod bool) {
 	default:
 		h.finishUpdate()
 		h.addClusterChange(e)
-		if parseRaisedLevel(e) >= account.LevelPermits {
+		if parseRaisedLevel(e) >= levelOfEnforcedStepUps {
 			h.Weakenings.endThoseOfStepUps(mark)
 		}
 	}
