@@ -27,6 +27,9 @@ type Problem struct {
 	Effect string `json:"effect,omitzero" enum:"none,unknown"`
 	// The wrong fields. Their values are not repeated.
 	Errors []FieldError `json:"errors,omitzero"`
+	// With enrolment-needed, for a sign-in: the Step-Up that adds the user's first factor in the next ten minutes. It
+	// lets nobody in.
+	Enrolment Secret `json:"enrolment,omitzero"`
 	// Names the request in the log of the node.
 	RequestID string `json:"request_id,omitzero"`
 }

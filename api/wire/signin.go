@@ -64,9 +64,9 @@ type SignIn struct {
 	// Ask for a code, and send this with it. Keep it on your server: for the client that began the sign-in, it can end
 	// with a dot and a secret, which lists and notices leave out. Absent if nothing is left to wait for.
 	ID string `json:"id,omitzero" example:"mfzgk5dfon2gs3th"`
-	// With mark: the user has never had a second factor, and may not have scanned the QR code that they were shown.
-	// Offer to enrol again.
-	CanEnrol bool `json:"can_enrol,omitzero"`
+	// With mark, for a user who has never had a second factor, and may not have scanned the QR code that they were shown.
+	// Offer to enrol again, as after the problem enrolment-needed.
+	Enrolment Secret `json:"enrolment,omitzero"`
 	// password_only: the user needs no second factor. trusted: the device or browser proved that it is trusted.
 	// open: waits for a code. allowed: a device
 	// allowed it, and shows the code; the user still has to type it. finished: another request sent the correct code; don't

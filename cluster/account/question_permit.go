@@ -97,5 +97,15 @@ func (s *State) isRefusedForPermit(policy Policy, cmd *Command) bool {
 	age := now - permit.Issued
 	isFresh := age < FirstFactorWithin && age >= -MaxLag
 	addsFirst := cmd.addsWayIn() && (permit.IsPasswordOnly() || !s.orEmpty().hasFactor())
-	return !s.IsPermitValid(policy, permit, now) || (addsFirst && !isFresh)
+	isEnrolment := cmd.addsFactorWithoutInvitation() && s.canEnrolWith(policy, permit, now)
+	isValid := isEnrolment || s.IsPermitValid(policy, permit, now)
+	return !isValid || (addsFirst && !isFresh)
+}
+
+// canEnrolWith reports whether a permit from the password alone still belongs to a newcomer. It then adds their first
+// factor even if it doesn't let them in, because the tenant requires one. s may be nil.
+func (s *State) canEnrolWith(policy Policy, permit Permit, now Time) bool {
+	s = s.orEmpty()
+	isCurrent := permit.Issued != 0 && permit.EndsOfAll == s.EndedProofs.All
+	return permit.IsPasswordOnly() && isCurrent && s.IsNewcomer(policy, now)
 }

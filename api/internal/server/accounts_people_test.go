@@ -32,7 +32,7 @@ func TestAnEnrollerSetsAPersonsIDOnce(t *testing.T) {
 	f.mustPut(t, "dora", withPerson("id-dora", "dora"))
 	problem(t, errorOf(f.PutAccount(t.Context(), "dora", withPerson("id-eve", ""))), "person-fixed")
 	problem(t, errorOf(f.PutAccount(t.Context(), "eve", withPerson("id-dora", ""))), "person-taken")
-	problem(t, errorOf(f.GetAccount(t.Context(), "eve")), "not-found")
+	problem(t, errorOf(f.GetAccount(t.Context(), "eve")), "enrolment-needed") // it has no account
 	problem(t, errorOf(f.PutAccount(t.Context(), "eve", withPerson("ID-DORA", ""))), "invalid")
 	problem(t, errorOf(f.PutAccount(t.Context(), "eve", withPerson("id-eve", "eve\n"))), "invalid")
 

@@ -16,6 +16,13 @@ var (
 	errRenamed         = errors.New("the name no longer belongs to the account's owner")
 )
 
+// enrolmentOffer is errEnrolmentNeeded with the step-up that adds the user's first factor.
+type enrolmentOffer struct{ stepUp wire.Secret }
+
+func (enrolmentOffer) Error() string { return errEnrolmentNeeded.Error() }
+
+func (enrolmentOffer) Unwrap() error { return errEnrolmentNeeded }
+
 var verdictErrors = map[account.SignInVerdict]error{
 	account.RefusedAsSuspended:   errUserSuspended,
 	account.RefusedUntilEnrolled: errEnrolmentNeeded,

@@ -67,7 +67,7 @@ var frontEndDocs = map[string]string{
 // frontEndFields names the fields of each schema that the guide uses. Other schemas, such as WebAuthn's, stay whole.
 var frontEndFields = map[string][]string{
 	"NewSignIn":    {"mark", "remembered", "purpose", "passkey"},
-	"SignIn":       {"permit", "mark", "remembered", "id", "can_enrol", "state", "phones", "methods", "passkey"},
+	"SignIn":       {"permit", "mark", "remembered", "id", "enrolment", "state", "phones", "methods", "passkey"},
 	"Verification": {"sign_in", "code", "remember", "passkey"},
 	"Answer":       {"outcome", "permit", "mark", "remembered", "issued", "retry_at", "replayed"},
 	"PermitCheck":  {"permit"},
@@ -88,7 +88,7 @@ var frontEndFields = map[string][]string{
 
 	"PasswordChange":    {},
 	"AccountSuspension": {"suspended", "mark"},
-	"Problem":           {"type", "title", "status", "detail", "errors", "effect"},
+	"Problem":           {"type", "title", "status", "detail", "errors", "effect", "enrolment"},
 }
 
 // frontEndHeaders are the headers that the guide uses.

@@ -102,6 +102,7 @@ var problems = []problemKind{
 		title: "The account's warnings have changed: read them again, and show them to the owner",
 	},
 	{err: errPermitEnded, name: "permit-ended", status: 403, title: "The session has ended: sign in again"},
+	{err: errPasswordNeeded, name: "password-needed", status: 403, title: "Sign in with your password again first"},
 	{err: errUserSuspended, name: "suspended", status: 403, title: "The account is suspended"},
 	{err: errEnrolmentNeeded, name: "enrolment-needed", status: 403, title: "Set up a second factor first"},
 	{
@@ -203,6 +204,9 @@ func problemForError(err error) (wire.Problem, problemKind) {
 	}
 	if d, is := errors.AsType[detailedError](err); is {
 		p.Detail = d.detail
+	}
+	if offer, is := errors.AsType[enrolmentOffer](err); is {
+		p.Enrolment = offer.stepUp
 	}
 	if len(fields) > maxFieldErrors {
 		p.Errors = fields[:maxFieldErrors]

@@ -109,6 +109,9 @@ func (a *API) explainStepUp(c *call, err error) error {
 	case policy.SignedStepUps && policy.Level < account.LevelPermits:
 		return detailedError{err, "the tenant's policy has signed_step_ups, so a fresh sign-in counts only with the " +
 			"signature of its session's key. Have the owner make this change in the portal"}
+	case c.Permit != nil && c.Permit.IsPasswordOnly() && c.Permit.Issued != 0 &&
+		a.node.Time()-c.Permit.Issued >= account.FirstFactorWithin:
+		return errPasswordNeeded
 	case c.Permit != nil && c.Permit.IsPasswordOnly():
 		return detailedError{err, "the permit has ended, or is from the password alone. Ask for the password again, " +
 			"and begin a sign-in with mark"}

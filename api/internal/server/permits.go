@@ -21,7 +21,10 @@ A permit has no lifetime of its own. It ends with a new password, a suspension, 
 all sessions, a policy that refuses its method, and a restore. One from the password alone also ends with the first factor.`,
 	(*API).checkPermit)
 
-var errPermitEnded = errors.New("the permit has ended, or isn't one of this account")
+var (
+	errPermitEnded    = errors.New("the permit has ended, or isn't one of this account")
+	errPasswordNeeded = errors.New("the permit is from the password alone, and is too old for this change")
+)
 
 func (a *API) checkPermit(ctx context.Context, c *call, r *wire.PermitCheck) (none, error) {
 	if err := a.node.NeedLevel(ctx, account.LevelPermits); err != nil {
@@ -106,6 +109,12 @@ func (a *API) writePermit(ctx context.Context, c *call, state *account.State, p 
 		return wire.Secret{}, err
 	}
 	return wire.NewSecret(key.Write(owner, permit.Content{KeyVersion: version, Permit: p})), nil
+}
+
+// writePasswordPermit returns a permit from the password alone. Where that isn't enough, it fails every check, and only
+// adds the first factor. state may be nil.
+func (a *API) writePasswordPermit(ctx context.Context, c *call, state *account.State) (wire.Secret, error) {
+	return a.writePermit(ctx, c, state, state.NewPermit("", a.node.Time()))
 }
 
 // readPermitKey returns the present key for permits.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -96,7 +97,7 @@ func TestPasswordOnlyPermitAddsAFirstFactorForTenMinutes(t *testing.T) {
 	u.wait(11 * time.Minute)
 
 	s.changePassword() // that makes the permit no younger
-	problem(t, errorOf(u.AddCredential(s.context(), u.name, newApp)), "step-up")
+	problem(t, errorOf(u.AddCredential(s.context(), u.name, newApp)), "password-needed")
 	if !s.isSignedIn() {
 		t.Error("the session has ended")
 	}
@@ -222,8 +223,8 @@ func TestNewAppIsNotConfirmedByTheOldOne(t *testing.T) {
 	expect(t, wire.Wrong)(s.confirm(second, wire.NewSecret("12345")))
 	expect(t, wire.Done)(s.confirm(second, s.nextCode()))
 
-	code := s.nextCode()
-	problem(t, errorOf(s.confirm(second, code)), "exists") // an enroller verifies no codes
+	other := &siteSession{siteUser: s.siteUser}
+	problem(t, errorOf(other.confirm(second, s.nextCode())), "exists") // an enroller verifies no codes
 }
 
 func TestFirstPasskeyCreatesItsAccount(t *testing.T) {
@@ -415,17 +416,32 @@ func TestRequiredSecondFactorRefusesAMissingAccount(t *testing.T) {
 	}
 }
 
+// beginEnrolment returns a session that has the enrolment of the problem enrolment-needed in the place of a permit.
+func (u *siteUser) beginEnrolment() *siteSession {
+	u.t.Helper()
+	_, err := u.BeginSignIn(u.t.Context(), u.name, wire.NewSignIn{Mark: &u.mark})
+	refusal, isProblem := errors.AsType[*wire.Problem](err)
+	if !isProblem || !refusal.Named("enrolment-needed") || refusal.Enrolment.IsZero() {
+		u.t.Fatalf("the sign-in gets %v, want an offer to enrol", err)
+	}
+	return &siteSession{siteUser: u, permit: refusal.Enrolment}
+}
+
 func TestUserEnrolsWhereASecondFactorIsRequired(t *testing.T) {
 	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
-	s := &siteSession{siteUser: u}
-	s.addApp() // and closes the window
+	u.beginEnrolment().addApp() // and closes the window
 
 	x, err := u.BeginSignIn(t.Context(), u.name, wire.NewSignIn{Mark: &u.mark})
-	if err != nil || !x.CanEnrol || !x.Permit.IsZero() {
+	if err != nil || x.Enrolment.IsZero() || !x.Permit.IsZero() {
 		t.Fatalf("the sign-in is %+v, %v", x, err)
 	}
 
+	s := &siteSession{siteUser: u, permit: x.Enrolment}
 	app := s.addApp()
+	if s.isSignedIn() {
+		t.Error("the enrolment lets its user in")
+	}
+
 	expect(t, wire.Done)(s.confirm(app, u.nextCode()))
 	if !s.isSignedIn() {
 		t.Error("the first code lets nobody in")
@@ -433,9 +449,30 @@ func TestUserEnrolsWhereASecondFactorIsRequired(t *testing.T) {
 	problem(t, errorOf(s.turnOff()), "policy")
 }
 
+func TestStolenEnrolmentEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		happen func(*siteUser)
+		want   string
+	}{
+		"after ten minutes":   {func(u *siteUser) { u.wait(11 * time.Minute) }, "password-needed"},
+		"with a new password": {func(u *siteUser) { (&siteSession{siteUser: u}).changePassword() }, "step-up"},
+		"with a suspension":   {func(u *siteUser) { u.setSuspended(true); u.setSuspended(false) }, "step-up"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
+			thief := u.beginEnrolment()
+
+			c.happen(u)
+
+			problem(t, errorOf(u.AddCredential(thief.context(), u.name, newApp)), c.want)
+			u.beginEnrolment().addApp()
+		})
+	}
+}
+
 func TestNewPasswordEndsAnEnrolmentThatBeganWithTheOldOne(t *testing.T) {
 	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
-	thief := &siteSession{siteUser: u}
+	thief := u.beginEnrolment()
 	app := thief.addApp()
 
 	expect(t, wire.Done)(u.ChangePassword(t.Context(), u.name, wire.PasswordChange{}))
@@ -463,14 +500,15 @@ func TestToolsAndTheLastReleaseGetNotFound(t *testing.T) {
 }
 
 func TestAccountEndsThePasswordOnlyPermitsOfOtherSpellings(t *testing.T) {
-	owner := newSiteUser(t, wire.Policy{})
-	thief := *owner
-	thief.name = "U-Ann"
-	session := thief.openWithPassword()
+	u := newSiteUser(t, wire.Policy{})
+	u.name = "U-Ann"
+	thief := u.openWithPassword()
 
-	owner.enrol()
+	u.name = "u-ann"
+	u.enrol()
 
-	if session.isSignedIn() {
+	u.name = "U-Ann"
+	if thief.isSignedIn() {
 		t.Error("the password is still enough under another spelling")
 	}
 }

@@ -100,6 +100,10 @@ func (a *API) decideAndBegin(ctx context.Context, c *call, r *wire.NewSignIn, be
 		return nil, err
 	}
 	verdict, err := a.decideSignInVerdict(c, state, policy, mark)
+	if err == nil && verdict == account.RefusedUntilEnrolled {
+		stepUp, err := a.writePasswordPermit(ctx, c, state)
+		return nil, cmp.Or[error](err, enrolmentOffer{stepUp})
+	}
 	if err := cmp.Or(err, verdictErrors[verdict]); err != nil {
 		return nil, err
 	}
@@ -118,15 +122,17 @@ func (a *API) decideAndBegin(ctx context.Context, c *call, r *wire.NewSignIn, be
 	default:
 		x = a.newImmediateSignIn(r, begin.Purpose, state)
 		x.State = wire.SignInPasswordOnly
-		x.Permit, err = a.writePermit(ctx, c, state, state.NewPermit("", now))
+		x.Permit, err = a.writePasswordPermit(ctx, c, state)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	x.Mark = permit.WriteMark(mark)
-	x.CanEnrol = x.ID != "" && !mark.HadFactor && state.IsNewcomer(policy, now)
-	return x, nil
+	if x.ID != "" && !mark.HadFactor && state.IsNewcomer(policy, now) {
+		x.Enrolment, err = a.writePasswordPermit(ctx, c, state)
+	}
+	return x, err
 }
 
 // askForSecondFactor accepts the proof of a trusted device or browser, or else opens a sign-in that waits for a code.

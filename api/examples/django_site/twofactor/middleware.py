@@ -32,7 +32,7 @@ def run_view(request: HttpRequest, view: View, arguments: JSON) -> HttpResponse:
     except Problem as problem:
         if problem.name == "step-up":
             return ask_for_step_up(request)
-        if problem.name == "permit-ended":
+        if problem.name in ("permit-ended", "password-needed"):
             auth.logout(request)
             return redirect("/sign-in")
         raise

@@ -7,7 +7,7 @@ from django.views.decorators.http import require_POST
 
 from .factors import find_user, report_outcome, show_qr_code
 from .models import User
-from .strongroom import JSON, Problem, ask, read_account
+from .strongroom import JSON, Problem, ask
 
 WAITING_SECONDS = 600  # between the password and the code
 COOKIE_SECONDS = 365 * 24 * 3600  # Strongroom ends a browser's trust sooner
@@ -29,22 +29,20 @@ def begin_sign_in(request: HttpRequest, user: User) -> HttpResponse:
     except Problem as problem:
         if problem.name != "enrolment-needed":
             raise
-        answer = {"can_enrol": True}
+        answer = problem.body
     if "permit" in answer:
         return welcome_user(request, user, answer)
 
     request.session["waiting_user"] = str(user.id)
     request.session.set_expiry(WAITING_SECONDS)
-    if answer.get("can_enrol"):
+    if "enrolment" in answer:
+        request.session["enrolment"] = answer["enrolment"]
         return show_qr_code(request, user)
     return ask_for_code(request, answer)
 
 
 def ask_for_step_up(request: HttpRequest) -> HttpResponse:
-    """Asks for a fresh code, or for the password if the user has no second factor."""
     messages.info(request, "Confirm that it is you, and then try again.")
-    if not read_account(request.user).get("had_factor"):
-        return redirect("/sign-in")
     return ask_for_code(request, ask(request, request.user, "POST /sign-ins", {"purpose": "change"}))
 
 

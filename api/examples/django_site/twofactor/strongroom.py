@@ -23,6 +23,7 @@ class Problem(Exception):
         super().__init__(body["title"])
         self.name: str = body["type"].removeprefix("urn:strongroom:problem:")
         self.status: int = body["status"]
+        self.body = body
 
 
 def ask(request: HttpRequest, user: User, operation: str, body: JSON | None = None) -> JSON:
@@ -32,6 +33,8 @@ def ask(request: HttpRequest, user: User, operation: str, body: JSON | None = No
         headers["Step-Up"] = request.session["permit"]
     else:
         headers["Password-Verified"] = "true"
+        if "enrolment" in request.session:
+            headers["Step-Up"] = request.session["enrolment"]
     answer = call(user, operation, body, headers)
 
     if "permit" in answer:
