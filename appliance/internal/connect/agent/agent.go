@@ -42,7 +42,7 @@ var (
 	forwardedHeaders = []string{
 		"Content-Type", idempotencyKey, "Step-Up", "Service", "Access-Rules", "Last-Event-Id",
 		"Password-Verified", "Person-Address", "Person-Browser", wire.SourceHeader,
-		wire.WithoutOwnerHeader, wire.EvenIfSuspendedHeader, wire.KnownAccountsOnlyHeader,
+		wire.WithoutOwnerHeader, wire.EvenIfSuspendedHeader, wire.KnownAccountsOnlyHeader, wire.BareChallengeHeader,
 	}
 	accountMethods = []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
 	readablePaths  = []string{
