@@ -28,12 +28,14 @@ func TestThreeTPMs(t *testing.T) {
 	signIn := func(when string) {
 		t.Helper()
 		x := alice.Begin(0, rig.NewMac)
-		alice.ToldOf(func(n wire.Notice) bool { return n.Type == wire.NoticeSignInBegun && n.Data.SignIn == x.ID })
+		listed := &wire.SignIn{ID: rig.ListedID(x)} // without its secret, as another session would name it
+		alice.ToldOf(func(n wire.Notice) bool { return n.Type == wire.NoticeSignInBegun && n.Data.SignIn == listed.ID })
 		code := phone.Allowed(1, x)
-		for node, want := range []string{wire.Accepted, wire.Ended} {
-			if v := alice.Enter(node, code, x); v.Outcome != want {
-				t.Errorf("%s, node %d: %+v, want %s", when, node, v, want)
-			}
+		if v := alice.Enter(0, code, x); v.Outcome != wire.Accepted {
+			t.Errorf("%s, the code: %+v", when, v)
+		}
+		if v := alice.Enter(1, code, listed); v.Outcome != wire.Ended {
+			t.Errorf("%s, the code again: %+v", when, v)
 		}
 	}
 	signIn("at first")

@@ -99,7 +99,6 @@ def report_outcome(request: HttpRequest, answer: JSON) -> None:
 def find_user(request: HttpRequest) -> User:
     """Returns the user who is signed in, or else the one who has given their password and owes a code."""
     user: User = request.user
-    if user.is_authenticated:
-        return user
-
-    return get_object_or_404(User, id=request.session["waiting_user"])
+    if not user.is_authenticated:
+        user = get_object_or_404(User, id=request.session["waiting_user"])
+    return user
