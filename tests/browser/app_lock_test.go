@@ -112,7 +112,7 @@ func eraseAppWithoutPasskey(phone appBrowser, screenLock key) {
 
 // demandLockAfterwards turns require_lock on while a device without a lock is in use.
 func demandLockAfterwards(t *testing.T, p *appPortal) {
-	bob, link := p.invite("bob")
+	ben, link := p.invite("ben")
 	phone := p.newPhone(t, androidAgent)
 	phone.enrolByInvitation(link)
 	phone.until("the service worker", `navigator.serviceWorker.controller !== null`)
@@ -124,12 +124,12 @@ func demandLockAfterwards(t *testing.T, p *appPortal) {
 	phone.tap("#lock")
 	phone.see("main", "No requests")
 	phone.expectNoSecretInStorage()
-	signIn := bob.Begin(0, rig.NewMac)
-	if answer := bob.Enter(0, phone.allow(), signIn); answer.Outcome != wire.Accepted {
+	signIn := ben.Begin(0, rig.NewMac)
+	if answer := ben.Enter(0, phone.allow(), signIn); answer.Outcome != wire.Accepted {
 		t.Errorf("after the lock was added, the code is %s", answer.Outcome)
 	}
 
-	bob.RemoveByOperators(listDevices(bob)[0].ID)
+	ben.RemoveByOperators(listDevices(ben)[0].ID)
 	phone.seeScreen("removed", "This device was removed")
 	phone.tap("#again")
 	phone.see("main", "Make this a trusted device")

@@ -41,7 +41,7 @@ type appPortal struct {
 // startAppPortal runs a portal of a new tenant on a rack. tables are more of its configuration.
 func (r *lab) startAppPortal(t *testing.T, rack *rig.Rack, tables string) *appPortal {
 	t.Helper()
-	p := &appPortal{lab: r, onScreen: shootApp, ldap: rig.StartDirectory(t, "ann", "bob").Table()}
+	p := &appPortal{lab: r, onScreen: shootApp, ldap: rig.StartDirectory(t, "ann", "ben").Table()}
 	p.relay = httptest.NewServer(http.HandlerFunc(p.relayRequest))
 	p.url = strings.Replace(p.relay.URL, "127.0.0.1", "localhost", 1)
 	t.Cleanup(p.relay.Close)

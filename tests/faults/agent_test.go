@@ -123,5 +123,5 @@ func TestAgentContinuesNoticesOnAnotherNode(t *testing.T) {
 	signIn, err := x.Client(t).BeginSignIn(rig.Deadline(t, rig.Patience), alice.Account, wire.NewSignIn{})
 	rig.Check(t, err)
 	awaitLine("event: sign_in.begun")
-	awaitLine(signIn.ID)
+	awaitLine(rig.ListedID(signIn))
 }

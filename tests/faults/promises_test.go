@@ -49,8 +49,9 @@ var promises = map[string]promise{
 		x := p.Begin(0, rig.NewMac)
 		one, two := phone.Allowed(0, x), tablet.Allowed(1, x)
 		p.Enter(2, one, x)
+		listed := &wire.SignIn{ID: rig.ListedID(x)} // with its secret, the same code would be a double click
 		return func(node int) any {
-			return either(wrong(p.Enter(node, one, x), wire.Ended), wrong(p.Enter(node, two, x), wire.Ended))
+			return either(wrong(p.Enter(node, one, listed), wire.Ended), wrong(p.Enter(node, two, x), wire.Ended))
 		}
 	},
 	"a repeated request has one answer, and with another code it is refused": func(p rig.Person) func(int) any {

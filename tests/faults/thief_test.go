@@ -131,7 +131,7 @@ func (x *thief) canComputeSentCode(phone rig.Device) bool {
 	p := x.victim
 	signIn := p.Begin(0, rig.NewMac)
 	allowed := p.Decide(0, signIn, phone.Allow(signIn))
-	message := account.CodeMessage(p.Name, p.Account, signIn.ID, account.DeviceChannel(phone.ID), allowed.CodeNumber)
+	message := account.CodeMessage(p.Name, p.Account, rig.ListedID(signIn), account.DeviceChannel(phone.ID), allowed.CodeNumber)
 	computed, err := x.TextSent(x.t.Context(), node.SentCode(message))
 	rig.Check(x.t, err)
 	sent := phone.Open(signIn, allowed)
