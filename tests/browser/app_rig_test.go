@@ -26,7 +26,7 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// appPortal is a portal on localhost, where passkeys and service workers need no TLS. Its directory has ann and bob.
+// appPortal is a portal on localhost, where passkeys and service workers need no TLS. Its directory has ann and ben.
 type appPortal struct {
 	*rig.Tenant
 	lab      *lab
