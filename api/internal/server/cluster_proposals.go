@@ -278,7 +278,7 @@ func (a *API) explainRefusedVote(p *visibleProposal, d *machine.Decide, outcome 
 		if err != nil || approvers.Operator(d.Operator) != nil {
 			return err
 		}
-		return invalidField("signature", "is by the owner of the account: others have to approve this")
+		return invalidField("signature", "is by the owner of the account: other officers have to approve this")
 	}
 
 	if outcome != account.BadSignature {
