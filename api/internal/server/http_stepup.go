@@ -109,12 +109,8 @@ func (a *API) explainStepUp(c *call, err error) error {
 	case policy.SignedStepUps && policy.Level < account.LevelPermits:
 		return detailedError{err, "the tenant's policy has signed_step_ups, so a fresh sign-in counts only with the " +
 			"signature of its session's key. Have the owner make this change in the portal"}
-	case c.Permit != nil && c.Permit.IsPasswordOnly() && c.Permit.Issued != 0 &&
-		a.node.Time()-c.Permit.Issued >= account.FirstFactorWithin:
+	case c.Permit != nil && c.Permit.IsPasswordOnly(): // its user may have no code to type
 		return errPasswordNeeded
-	case c.Permit != nil && c.Permit.IsPasswordOnly():
-		return detailedError{err, "the permit has ended, or is from the password alone. Ask for the password again, " +
-			"and begin a sign-in with mark"}
 	case policy.EnforcesStepUps() && policy.PasskeyRequired:
 		return detailedError{err, "the tenant's policy has passkey_required, so only a passkey can step up once the " +
 			"account has one"}

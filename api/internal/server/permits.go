@@ -23,7 +23,7 @@ all sessions, a policy that refuses its method, and a restore. One from the pass
 
 var (
 	errPermitEnded    = errors.New("the permit has ended, or isn't one of this account")
-	errPasswordNeeded = errors.New("the permit is from the password alone, and is too old for this change")
+	errPasswordNeeded = errors.New("the permit is from the password alone, and doesn't allow this change")
 )
 
 func (a *API) checkPermit(ctx context.Context, c *call, r *wire.PermitCheck) (none, error) {
