@@ -83,6 +83,7 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 
 	if decision.Next != nil && prev != nil && policy.Level >= LevelPermits {
 		decision.updateStanding(prev, cmd)
+		decision.markSparedSignIns(prev)
 		decision.recordConfirmation(policy, prev, cmd)
 		decision.recordFirstClick(cmd)
 	}

@@ -30,6 +30,18 @@ func (s *State) forgetFactors() {
 	s.Standing.HadFactor, s.Standing.TurnedOff = false, s.nextStamp()
 }
 
+// markSparedSignIns marks the finished sign-ins that stay although the command has ended their proofs, such as the
+// step-up of a password change. Otherwise, repeating their code would give a permit that counts again. d.Next must be set.
+func (d *Decision) markSparedSignIns(prev *State) {
+	for i, signIn := range d.Next.SignIns {
+		former := prev.SignIn(signIn.ID)
+		wasFinished := former != nil && former.End == Verified
+		if wasFinished && d.Next.NewPermit(signIn.Prover(), 0) != prev.NewPermit(signIn.Prover(), 0) {
+			d.Next.cloneSignIn(i).IsSpared = true
+		}
+	}
+}
+
 // recordConfirmation records the first code of a new authenticator or phone as a finished sign-in for a change, so that
 // it gives a permit and is a step-up. The sign-in has the credential's id. d.Next must be set.
 func (d *Decision) recordConfirmation(policy Policy, prev *State, cmd *Command) {

@@ -61,7 +61,8 @@ func (s *State) FindPermitOfSignIn(policy Policy, id string, now Time) (permit P
 func (x *SignIn) canLetIn() bool {
 	isForOneChange := x.Challenge != nil && x.Challenge.Action != ""
 	hasOtherPurpose := x.Purpose == ForLegacy || x.Purpose == ForPasswordReset || isForOneChange
-	return x.End == Verified && !x.IsFinishedElsewhere && !x.HasOutlivedFactor && x.Session == nil && !hasOtherPurpose
+	isOnlyAStepUp := x.HasOutlivedFactor || x.IsSpared
+	return x.End == Verified && !x.IsFinishedElsewhere && !isOnlyAStepUp && x.Session == nil && !hasOtherPurpose
 }
 
 // NextPermit returns the permit that replaces the command's own after the command was done, so that its user stays

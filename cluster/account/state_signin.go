@@ -46,7 +46,7 @@ type SignIn struct {
 	Invited bool `cbor:"51,keyasint,omitempty"`
 	// HasOutlivedFactor is true if the sign-in has authorised the removal of its own factor: see findStepUpOfRemoval.
 	HasOutlivedFactor bool `cbor:"52,keyasint,omitempty"`
-	// The next three are set from LevelPermits on.
+	// The next four are set from LevelPermits on.
 
 	// Client is a digest of the client that began the sign-in, if its id has no secret because a passkey signs it.
 	Client uint64 `cbor:"53,keyasint,omitempty"`
@@ -54,6 +54,9 @@ type SignIn struct {
 	// has proved nothing then.
 	IsFinishedElsewhere bool       `cbor:"54,keyasint,omitempty"`
 	FirstClick          FirstClick `cbor:"55,keyasint,omitzero"`
+	// IsSpared is true if it has outlived the end of its proofs, such as by authorising a password change. It is still a
+	// step-up, but lets nobody in any more.
+	IsSpared bool `cbor:"56,keyasint,omitempty"`
 
 	// Limits are the methods that the access rules refuse for this sign-in.
 	Limits MethodLimits `cbor:"110,keyasint,omitzero"`
@@ -186,7 +189,7 @@ func (x *SignIn) Prover() string { return credentialOfChannel(x.By) }
 
 // awaitsSecondClick reports whether the sign-in was finished so recently that the same proof gets the same answer.
 func (x *SignIn) awaitsSecondClick(now Time) bool {
-	return len(x.FirstClick.ProofMAC) > 0 && now-x.Ended < DoubleClickWithin
+	return len(x.FirstClick.ProofMAC) > 0 && !x.IsSpared && now-x.Ended < DoubleClickWithin
 }
 
 // endTime is when a sign-in that isn't open ended or expired.

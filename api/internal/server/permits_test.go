@@ -88,7 +88,7 @@ func TestFirstFactorEndsOtherPasswordOnlySessions(t *testing.T) {
 	if owner := u.enrol(); thief.isSignedIn() || !owner.isSignedIn() {
 		t.Errorf("the thief is signed in: %v; the owner: %v", thief.isSignedIn(), owner.isSignedIn())
 	}
-	problem(t, errorOf(u.AddCredential(thief.context(), u.name, newApp)), "step-up")
+	problem(t, errorOf(u.AddCredential(thief.context(), u.name, newApp)), "password-needed")
 }
 
 func TestPasswordOnlyPermitAddsAFirstFactorForTenMinutes(t *testing.T) {
@@ -312,6 +312,28 @@ func TestDoubleClickGivesNoFreeGuess(t *testing.T) {
 	}
 }
 
+func TestRepeatedCodeGivesNoPermitAfterAPasswordChange(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{})
+	u.enrol()
+	owner := &siteSession{siteUser: u}
+	if err := owner.sendPassword(); err != nil {
+		t.Fatal(err)
+	}
+	thief := *owner
+	proof := wire.Verification{SignIn: owner.signIn, Code: u.nextCode()}
+	sameKey := client.WithIdempotencyKey(t.Context(), "form-1")
+	expect(t, wire.Accepted)(owner.keep(u.Verify(sameKey, u.name, proof)))
+
+	owner.changePassword()
+
+	expect(t, wire.Ended)(thief.keep(u.Verify(t.Context(), u.name, proof)))
+	expect(t, wire.Ended)(thief.keep(u.Verify(sameKey, u.name, proof)))
+	if !thief.permit.IsZero() {
+		t.Error("a repeated code gives a permit")
+	}
+	owner.addApp()
+}
+
 func TestStaleSessionCannotTurnTwoFactorOffByAskingTwice(t *testing.T) {
 	u := newSiteUser(t, wire.Policy{})
 	s := u.enrol()
@@ -450,21 +472,18 @@ func TestUserEnrolsWhereASecondFactorIsRequired(t *testing.T) {
 }
 
 func TestStolenEnrolmentEnds(t *testing.T) {
-	for name, c := range map[string]struct {
-		happen func(*siteUser)
-		want   string
-	}{
-		"after ten minutes":   {func(u *siteUser) { u.wait(11 * time.Minute) }, "password-needed"},
-		"with a new password": {func(u *siteUser) { (&siteSession{siteUser: u}).changePassword() }, "step-up"},
-		"with a suspension":   {func(u *siteUser) { u.setSuspended(true); u.setSuspended(false) }, "step-up"},
+	for name, happen := range map[string]func(*siteUser){
+		"after ten minutes":   func(u *siteUser) { u.wait(11 * time.Minute) },
+		"with a new password": func(u *siteUser) { (&siteSession{siteUser: u}).changePassword() },
+		"with a suspension":   func(u *siteUser) { u.setSuspended(true); u.setSuspended(false) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
 			thief := u.beginEnrolment()
 
-			c.happen(u)
+			happen(u)
 
-			problem(t, errorOf(u.AddCredential(thief.context(), u.name, newApp)), c.want)
+			problem(t, errorOf(u.AddCredential(thief.context(), u.name, newApp)), "password-needed")
 			u.beginEnrolment().addApp()
 		})
 	}

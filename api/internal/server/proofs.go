@@ -9,14 +9,14 @@ import (
 )
 
 // addProofToAnswer adds to an accepted answer which second factor finished the sign-in. The outcome becomes "ended"
-// instead if that factor was removed, or if the account no longer has the sign-in, which may have been revoked.
+// instead if that proof has ended since, or if the account no longer has the sign-in, which may have been revoked.
 func (a *API) addProofToAnswer(ctx context.Context, c *call, signIn string, answer *wire.Answer) (*wire.Answer, error) {
 	state, err := a.readAccount(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	x := state.SignIn(signIn)
-	if x == nil || x.HasOutlivedFactor {
+	if x == nil || x.HasOutlivedFactor || x.IsSpared {
 		return &wire.Answer{Outcome: wire.Ended, Entry: answer.Entry}, nil
 	}
 	answer.Proof = proofOfSignIn(state, x)
