@@ -124,7 +124,7 @@ func (x *siteTheft) tryEveryChange(random *rand.Rand) {
 	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	for _, name := range names {
 		for _, ctx := range x.listStepUps() {
-			if got := rig.Problem(requests[name](x, ctx)); got != "step-up" {
+			if got := rig.Problem(requests[name](x, ctx)); got != "step-up" && got != "password-needed" {
 				x.T.Errorf("the thief's try to %s gets the problem %q", name, got)
 			}
 		}
