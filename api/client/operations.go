@@ -509,7 +509,7 @@ func (c *Client) GetClients(ctx context.Context) (*wire.Clients, error) {
 }
 
 // AdmitClient proposes to admit a client. Its key identifies it. The client signs its own certificate, and renews its
-// key every few days until the expiry date that you give, or until it is suspended. To admit several clients of a
+// key every few days until it is suspended, or until the expiry date that you give. To admit several clients of a
 // tenant, and set its policy and its webhook with the same proposal, give setup.
 func (c *Client) AdmitClient(ctx context.Context, r wire.ClientRequest) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/clients", r)

@@ -27,8 +27,8 @@ var ErrUnproven = errors.New("the node's answer is not proven to be genuine, so 
 // signed, begin with a [wire.PasskeyChange], verify, and send the change [WithStepUp].
 type Passkeys struct {
 	Client *Client
-	// Tenant is your tenant, which must have a relying party in its policy. If it is set, a sign-in counts only with a receipt
-	// that a majority of the nodes has signed. If it is empty, you trust the node that answers.
+	// Tenant is your tenant, which must have a relying party in its policy. A passkey counts only with a receipt that a
+	// majority of the nodes has signed. If Tenant is set, so do codes. Otherwise, you trust the node that accepts one.
 	Tenant string
 	// LogPolicy is the path of a file with the keys of the log, from `strongroom audit policy`. It is read at each check. If
 	// it is empty, the keys are those that more than half of Config.Nodes report. So list every node there, each once.
@@ -43,6 +43,9 @@ type Attempt struct {
 	Account   string `json:"account"`
 	SignIn    string `json:"sign_in"`
 	Challenge []byte `json:"challenge,omitzero"`
+	// Unconfirmed is TENANT/ACCOUNT in the challenge, if only one node has named them. A passkey counts only if a majority
+	// confirms them. A code doesn't wait for that.
+	Unconfirmed string `json:"unconfirmed,omitzero"`
 }
 
 // IsChallengeOf reports whether the options have the attempt's challenge, and no other.
@@ -74,7 +77,9 @@ func (p *Passkeys) Begin(ctx context.Context, account string, begin wire.NewSign
 	case p.Tenant != "":
 		attempt, err = p.CheckSignIn(ctx, account, begin, x)
 	case x.Passkey != nil:
-		attempt, err = p.checkChallenge(account, storedName{x.Passkey.Tenant, x.Passkey.Account}, &begin, x)
+		offered := storedName{x.Passkey.Tenant, x.Passkey.Account}
+		attempt, err = p.checkChallenge(account, offered, &begin, x)
+		attempt.Unconfirmed = offered.String()
 	}
 	if err != nil {
 		return nil, Attempt{}, err
@@ -98,7 +103,8 @@ func (p *Passkeys) CheckSignIn(ctx context.Context, account string, begin wire.N
 		err := errors.New("the sign-in has no options for a passkey; set passkey_rp_id in the tenant's policy")
 		return Attempt{}, p.abandonNodeAsUnproven(err)
 	}
-	name, err := p.confirmStoredName(ctx, account, x)
+	offered := storedName{x.Passkey.Tenant, x.Passkey.Account}
+	name, err := p.confirmStoredName(ctx, Attempt{Account: account, SignIn: x.ID}, offered)
 	if err != nil {
 		return Attempt{}, p.abandonNodeAsUnproven(fmt.Errorf("confirming the account's stored name: %w", err))
 	}
@@ -133,20 +139,41 @@ func (p *Passkeys) checkImmediateSignIn(ctx context.Context, account string, beg
 // storedName names an account as its challenges do.
 type storedName struct{ tenant, account string }
 
+func (n storedName) String() string { return n.tenant + "/" + n.account }
+
+// confirmAttempt checks that the names in an attempt's challenge are those of its account. Otherwise, a node could
+// choose whose passkey signs.
+func (p *Passkeys) confirmAttempt(ctx context.Context, attempt Attempt) error {
+	if attempt.Unconfirmed == "" {
+		return nil
+	}
+
+	tenant, account, _ := strings.Cut(attempt.Unconfirmed, "/")
+	offered := storedName{tenant, account}
+	confirmed, err := p.confirmStoredName(ctx, attempt, offered)
+	if err != nil {
+		return p.abandonNodeAsUnproven(fmt.Errorf("confirming the account's stored name: %w", err))
+	}
+	if confirmed != offered {
+		return p.abandonNodeAsUnproven(errors.New("the node's passkey challenge is that of another account or tenant"))
+	}
+	return nil
+}
+
 // confirmStoredName returns the names in a sign-in's challenge. It asks all nodes unless the options have the expected
 // ones: the tenant may fold names, or the node may offer an account of its own.
-func (p *Passkeys) confirmStoredName(ctx context.Context, account string, x *wire.SignIn) (storedName, error) {
-	expected := storedName{p.Tenant, account}
+func (p *Passkeys) confirmStoredName(ctx context.Context, attempt Attempt, offered storedName) (storedName, error) {
+	expected := storedName{p.Tenant, attempt.Account}
 	if confirmed := p.confirmedTenant.Load(); confirmed != nil {
 		expected.tenant = cmp.Or(p.Tenant, *confirmed)
 	}
-	hasTenant := p.Tenant != "" || (expected.tenant != "" && expected.tenant == x.Passkey.Tenant)
-	if hasTenant && x.Passkey.Account == account {
+	hasTenant := p.Tenant != "" || (expected.tenant != "" && expected.tenant == offered.tenant)
+	if hasTenant && offered.account == attempt.Account {
 		return expected, nil
 	}
 
 	const path = "/v1/accounts/{account}/sign-ins/{id}"
-	names, err := p.Client.getFromMajority(ctx, parseStoredName, path, account, wire.BareSignInID(x.ID))
+	names, err := p.Client.getFromMajority(ctx, parseStoredName, path, attempt.Account, wire.BareSignInID(attempt.SignIn))
 	if err != nil {
 		return storedName{}, err
 	}
@@ -162,7 +189,7 @@ func parseStoredName(signIn []byte) string {
 	if wire.Unmarshal(signIn, &x) != nil || x.Passkey == nil {
 		return ""
 	}
-	return x.Passkey.Tenant + "/" + x.Passkey.Account
+	return storedName{x.Passkey.Tenant, x.Passkey.Account}.String()
 }
 
 // checkChallenge computes a sign-in's challenge, and compares it with the options.
@@ -181,19 +208,26 @@ func (p *Passkeys) checkChallenge(account string, name storedName, begin *wire.N
 }
 
 // Verify sends the proof of an attempt. Send codes through it too. Otherwise a node could say that a code was right, even for
-// an account that takes none. With a Tenant, the answer has passed [Passkeys.CheckAnswer].
+// an account that takes none. With a Tenant or a passkey, the answer has passed [Passkeys.CheckAnswer].
 func (p *Passkeys) Verify(ctx context.Context, attempt Attempt, proof wire.Verification) (*wire.Answer, error) {
 	if attempt.SignIn == "" {
 		return nil, errors.New("the passkey attempt has no sign-in id (Attempt.SignIn): begin a new sign-in")
 	}
 
-	proof.SignIn, proof.Receipt = attempt.SignIn, proof.Receipt || p.Tenant != ""
+	if proof.Passkey != "" {
+		if err := p.confirmAttempt(ctx, attempt); err != nil {
+			return nil, err
+		}
+	}
+
+	needsReceipt := p.Tenant != "" || proof.Passkey != ""
+	proof.SignIn, proof.Receipt = attempt.SignIn, proof.Receipt || needsReceipt
 	answer, err := p.Client.Verify(ctx, attempt.Account, proof)
 	if err != nil {
 		return nil, err
 	}
 
-	if p.Tenant != "" {
+	if needsReceipt {
 		if err := p.CheckAnswer(ctx, attempt, proof, answer); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -36,7 +37,7 @@ type Account struct {
 	Verdict string `json:"verdict,omitzero" enum:"password_is_enough,second_factor_needed,refuse"`
 	// Absent if the account has no directory id.
 	Person *Person `json:"person,omitzero"`
-	// Only with a person.
+	// Only with a person, or if directory sync has suspended the account by its name.
 	Directory *DirectoryState `json:"directory,omitzero"`
 	// The kind of account, for example "child".
 	Class      string     `json:"class,omitzero" example:"child"`
@@ -175,7 +176,8 @@ type ProtectionChange struct {
 
 // AccountSuspension suspends an account or one of its credentials, or lifts the suspension.
 type AccountSuspension struct {
-	// true: suspend. false: lift the suspension, which only an enroller may.
+	// true: suspend. false: lift the suspension, which only an enroller may. One that an operator, an officer or the
+	// help desk has made needs their approval instead.
 	Suspended bool `json:"suspended"`
 	// The user's newest mark, or "" if they have none yet. The answer then has the next one. Only for the whole account.
 	Mark *string `json:"mark,omitzero" maxLength:"64"`
@@ -187,10 +189,10 @@ type AccountSuspension struct {
 	// revokes whatever is added from now on. All app passwords are revoked too.
 	Stolen bool `json:"stolen,omitzero"`
 	// Set or lift the suspension for a user who has left the directory. It is separate from the other one: either
-	// blocks the account. Only for an enroller, and an account with a directory id.
+	// blocks the account. Only for an enroller.
 	Directory bool `json:"directory,omitzero"`
-	// With suspended and directory: delete the account, if it has that suspension. The usual wait applies, and lifting that
-	// suspension takes this deletion back.
+	// With suspended and directory: delete the account, if it has that suspension and a directory id. The usual wait
+	// applies, and lifting that suspension takes this deletion back.
 	Delete bool `json:"delete,omitzero"`
 }
 
@@ -230,6 +232,8 @@ type Eligibility struct {
 	Offers *Offers `json:"offers,omitzero"`
 	// Whatever was asked. The policy rejects the codes of all devices of the platform web.
 	NoWebDevices bool `json:"no_web_devices,omitzero"`
+	// Whatever was asked. The tenant was created at feature level 10 or later, so no user depends on a former default.
+	IsNewTenant bool `json:"is_new_tenant,omitzero"`
 	// Only the version, unless you ask for rules. Absent: the tenant has neither access rules nor enrol_until.
 	Access *AccessRules `json:"access,omitzero"`
 	// Whatever was asked. Only for the help desk of a managed tenant.
@@ -270,4 +274,11 @@ type EligibilityQuery struct {
 	Rules bool `json:"rules,omitzero"`
 	// Instead of account: the user's directory id.
 	Person string `json:"person,omitzero" maxLength:"64" pattern:"^[a-z0-9][a-z0-9._-]*$"`
+}
+
+// HasSuspensionByStaff reports whether the account or a credential has a suspension that only an approval lifts.
+// That approval is also possible if the account is deleted, or not managed yet.
+func (a *Account) HasSuspensionByStaff() bool {
+	isStaff := func(by *Requester) bool { return by != nil && by.IsStaff }
+	return isStaff(a.SuspendedBy) || slices.ContainsFunc(a.Credentials, func(c Credential) bool { return isStaff(c.SuspendedBy) })
 }

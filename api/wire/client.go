@@ -13,15 +13,15 @@ type ClientRequest struct {
 	Tenant string `json:"tenant,omitzero" maxLength:"64" example:"acme"`
 	// The last part of the SPIFFE ID. Give each instance of a front-end a name of its own.
 	Name string `json:"name,omitzero" minLength:"1" maxLength:"64" example:"web-1"`
-	// How long the client may renew its key. Default: one year.
+	// How long the client may renew its key. Default: no limit, or one year for an auditor.
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
-	// Instead of lifetime_seconds: the admission has no end date. The client still has to renew its key.
+	// Instead of lifetime_seconds: an auditor's admission has no end date either. It still has to renew its key.
 	UntilSuspended bool `json:"until_suspended,omitzero"`
 	// How long each key lasts: 2 to 366 days. Default: 7 days.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`
-	// Only for auditors: the tenants whose account names it gets with an export.
+	// Only for auditors: the tenants whose account names it gets with an export, and can search for.
 	NamesOf []string `json:"names_of,omitzero" maxItems:"16"`
-	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym.
+	// Only for auditors without names_of. It changes nothing, because they can't search by name anyway.
 	NoNameSearch bool `json:"no_name_search,omitzero"`
 	// Instead of public_key, role and name. The tenant and the lifetimes count for all its clients.
 	Setup *TenantSetup `json:"setup,omitzero"`
@@ -47,7 +47,7 @@ type SetupClient struct {
 	Role string `json:"role" enum:"frontend,verifier,enroller,helpdesk,auditor"`
 	// The last part of the SPIFFE ID.
 	Name string `json:"name" minLength:"1" maxLength:"64" example:"portal-1"`
-	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym.
+	// Only for auditors without names_of. It changes nothing, because they can't search by name anyway.
 	NoNameSearch bool `json:"no_name_search,omitzero"`
 }
 
@@ -134,7 +134,8 @@ type Suspension struct {
 type Extension struct {
 	// Their SPIFFE IDs.
 	Clients []string `json:"clients" minItems:"1" maxItems:"100"`
-	// How long from now the clients may renew their keys. Default: one year. No admission is shortened.
+	// How long from now the clients may renew their keys. Default: no limit, or one year for an auditor. No admission
+	// is shortened.
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
 	// Instead of lifetime_seconds: removes the end dates of the admissions.
 	UntilSuspended bool `json:"until_suspended,omitzero"`

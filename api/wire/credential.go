@@ -202,7 +202,7 @@ type Phone struct {
 
 // AppPassword limits where an app password works.
 type AppPassword struct {
-	// The only service that it opens, by your own name. Absent: all.
+	// The only service that it opens, by your own name. Absent: the one at which it is first used.
 	Service string `json:"service,omitzero" maxLength:"64" example:"imap"`
 	// The only network from which it works, as CIDR. Absent: all.
 	Network string `json:"network,omitzero" maxLength:"64" example:"192.0.2.0/24"`

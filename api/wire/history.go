@@ -55,6 +55,8 @@ type WarningDismissal struct {
 
 // Requester names who has made a change.
 type Requester struct {
+	// It is an operator, an officer or the help desk. No client can lift their suspension.
+	IsStaff bool `json:"is_staff,omitzero"`
 	// The client or operator whose key was used.
 	Client string `json:"client" example:"helpdesk/desk"`
 	// The login of the user at the help desk, as the help desk has claimed it.

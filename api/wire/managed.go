@@ -160,6 +160,8 @@ type Accounts struct {
 	Counts *AccountCounts `json:"counts,omitzero"`
 	// Who has asked, and so whose tenant this is. A client's first certificate doesn't say that.
 	Caller string `json:"caller,omitzero" example:"spiffe://strongroom.example/tenant/acme/frontend/web-1"`
+	// When the tenant has reached feature level 10, or now if it hasn't yet. Absent: it was created at that level.
+	UpgradedAt time.Time `json:"upgraded_at,omitzero"`
 	// Only with activity_from. It is that of the whole tenant, whatever the filters are.
 	Activity *Activity `json:"activity,omitzero"`
 }
@@ -200,7 +202,7 @@ type AccountRow struct {
 	HadFactor bool `json:"had_factor,omitzero"`
 	// Absent if the account has no directory id.
 	Person *Person `json:"person,omitzero"`
-	// Only with a person.
+	// Only with a person, or if directory sync has suspended the account by its name.
 	Directory *DirectoryState `json:"directory,omitzero"`
 	// The kinds of its factors, suspended ones too. Of a keys-only account, only passkey. Absent: it has none.
 	Factors []string `json:"factors,omitzero" enum:"passkey,device,authenticator,phone,backup_codes"`

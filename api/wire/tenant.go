@@ -134,15 +134,18 @@ type Policy struct {
 	// level, it makes the cluster demand a fresh second factor to remove or resume a factor, and to add an app password.
 	// It can't be turned off.
 	EnforceStepUps bool `json:"enforce_step_ups,omitzero"`
-	// Who signs resets and unlocks. Each is a name, a space and an SSH public key. It can also be a name,
-	// account= with their own account, and up to four SSH keys and passkeys. Default: the operators.
+	// Who signs resets and unlocks. Each is a name, account= with their own account or with none, and up to four SSH
+	// keys and passkeys. Default: the operators.
 	Officers []string `json:"officers,omitzero" maxItems:"32"`
 	// The exact origins of the help desk's pages, on which officers sign with passkeys. None can be in passkey_origins.
 	OfficerOrigins []string `json:"officer_origins,omitzero" maxItems:"8"`
 	// How many officers must sign. With 1, each of them can take over any account. Default: 2.
 	OfficerApprovals int `json:"officer_approvals,omitzero" minimum:"0" maximum:"8"`
-	// How long an invitation or a temporary pass of officers waits, so that the owner can stop it. Default: 0.
+	// How long an invitation or a temporary pass of officers waits, so that the owner can stop it. Default: 15.
 	ResetWaitMinutes int `json:"reset_wait_minutes,omitzero" minimum:"0" maximum:"10080"`
+	// An invitation or a temporary pass of officers works at once, so the owner can't stop an impostor. It excludes
+	// reset_wait_minutes, and needs feature level 10.
+	NoResetWait bool `json:"no_reset_wait,omitzero"`
 	// How many days auditors can still get the name, the login and the dates of an erased account. A lower number also
 	// erases the names that are kept already. Default: 0.
 	KeepNamesDays int `json:"keep_names_days,omitzero" minimum:"0" maximum:"3660"`

@@ -128,6 +128,7 @@ type Verification struct {
 	Credential string `json:"credential,omitzero" maxLength:"64"`
 	// The device or browser of the sign-in becomes trusted in the same step. With passkey or backup_code, only a
 	// browser can. If a browser can't be trusted after all, as with a temporary pass, the response omits issued.
+	// A device needs the role frontend. A browser that a verifier has trusted counts only at verifiers.
 	Trust *NewCredential `json:"trust,omitzero"`
 	// For app_password: the service that the user opens.
 	Service string `json:"service,omitzero" maxLength:"64" example:"imap"`

@@ -86,9 +86,11 @@ func (q *Delete) eraseOrWait(policy Policy, prev *State, cmd *Command) Decision 
 	switch leaver := prev.Management.Erase != 0; {
 	case q.Leaver && !leaver, q.Directory && prev.Person.Suspension.Since == 0:
 		return logOnly(prev, cmd, verdict{outcome: Ended})
+	case q.Directory && prev.Person.ID == "": // only its name says that it is the leaver's
+		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
 	case prev.isLeaverDeletion(policy, cmd, q.SignIn):
 		return prev.scheduleLeaverErasure(policy, cmd)
-	case !leaver && prev.mustWaitToRemove(policy, cmd, q.SignIn):
+	case !leaver && prev.mustWaitToDelete(policy, cmd, q.SignIn):
 		return prev.deferRemoval(policy, cmd, verdict{})
 	}
 	decision := logOnly(prev, cmd, verdict{outcome: Done})
@@ -106,8 +108,17 @@ func (s *State) isLeaverDeletion(policy Policy, cmd *Command, signInID string) b
 		return at < s.Management.Erase
 	}
 	return s.ManagedAt(policy, at) &&
-		(s.mustWaitToRemove(policy, cmd, signInID) ||
+		(s.mustWaitToDelete(policy, cmd, signInID) ||
 			s.needsOfficerReset(policy, at) && !policy.OpenEnrolment && !s.isRemovalWaitOver(at))
+}
+
+// mustWaitToDelete is mustWaitToRemove for the whole account. One that staff have suspended waits even without a
+// factor. Otherwise, a client could end that suspension by deleting the account.
+func (s *State) mustWaitToDelete(policy Policy, cmd *Command, signInID string) bool {
+	if policy.Level >= LevelSafeDefaults && s.IsSuspendedByStaff() {
+		return !s.isRemovalWaitOver(committedTime(s, cmd))
+	}
+	return s.mustWaitToRemove(policy, cmd, signInID)
 }
 
 // scheduleLeaverErasure suspends the account of an employee who has left, and schedules its erasure. The account is

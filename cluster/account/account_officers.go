@@ -145,6 +145,9 @@ func (q *InviteToAdd) decide(policy Policy, prev *State, cmd *Command) Decision 
 
 func (q *Resume) decide(policy Policy, prev *State, cmd *Command) Decision {
 	refusal := prev.checkActOfOfficersOrOperators(policy, cmd)
+	if policy.Level >= LevelSafeDefaults && prev.IsSuspendedByStaff(q.Credentials...) {
+		refusal = Done // nobody else can lift it, even if the account is deleted or not managed yet
+	}
 	if refusal == Done && len(q.Credentials) == 0 && prev.Person.Suspension.Alone {
 		refusal = Suspended // otherwise the log would say that the account was resumed
 	}

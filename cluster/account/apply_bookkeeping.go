@@ -117,6 +117,29 @@ func (s *State) updateSuspenders(prev *State, by Requester) {
 	}
 }
 
+// recordSuspensionByStaff makes staff the author of a suspension even if a client has made it first. Otherwise, that
+// client could lift it. s is the new state.
+func (s *State) recordSuspensionByStaff(suspend *Suspend, by Requester) {
+	if suspend.Lift || suspend.Directory || !by.IsStaff() {
+		return
+	}
+
+	targets := suspend.listCredentials()
+	if len(targets) == 0 {
+		targets = []string{""}
+	}
+	for _, id := range targets {
+		isSuspended := id == "" || s.SuspendedAt(id) != 0 // a theft report removes some credentials instead
+		if isSuspended && !s.SuspendedBy(id).IsStaff() {
+			others := copyWithout(s.Suspenders, func(x Suspender) bool { return x.Credential == id })
+			if len(others) >= MaxSuspenders && id != "" {
+				by = Requester{Client: by.role()}
+			}
+			s.Suspenders = append(slices.Clip(others), Suspender{id, by})
+		}
+	}
+}
+
 // updateRisk starts to watch for password changes, and forgets a theft that is over. Apply calls it after every
 // command. s is the new state.
 func (s *State) updateRisk() {

@@ -25,8 +25,8 @@ func (d *Decision) updateDependants(policy Policy, prev *State, cmd *Command) {
 // passwordAlone is the Factor of a Dependant that a front-end has added without a step-up.
 const passwordAlone = "password"
 
-// recordDependant records what authorised the trusted browser or unfinished enrolment that the command has added. d.Next
-// must be set.
+// recordDependant records what authorised the trusted browser or unfinished enrolment that the command has added. A
+// seed that a step-up has authorised gets only ShownSeedLife. d.Next must be set.
 func (d *Decision) recordDependant(policy Policy, prev *State, cmd *Command) {
 	next, id, factor := d.Next, d.Result.Credential, prev.findAuthorisingFactor(policy, cmd)
 	if factor == "" || !next.canBeDependant(id) {
@@ -36,6 +36,13 @@ func (d *Decision) recordDependant(policy Policy, prev *State, cmd *Command) {
 	if !prev.hasCredential(id) || d.hasAddedAgain(cmd, id) {
 		others := copyWithout(next.Dependants, func(x Dependant) bool { return x.Credential == id })
 		next.Dependants = append(others, Dependant{Credential: id, Factor: factor})
+	}
+
+	i := next.credentialIndex(id)
+	isNewSeedOfStepUp := i >= 0 && !prev.hasCredential(id) && factor != passwordAlone
+	if policy.Level >= LevelSafeDefaults && isNewSeedOfStepUp {
+		next.cloneCredentials()
+		next.Credentials[i].Expires = next.Time + ShownSeedLife
 	}
 }
 

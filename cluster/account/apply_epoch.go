@@ -143,3 +143,10 @@ func (e Epoch) Unjudged(state *State, device string, now Time) (until Time) {
 	}
 	return until
 }
+
+// ListCredentialsAfterRestore returns the ids of the credentials that a restore leaves working.
+func (s *State) ListCredentialsAfterRestore() []string {
+	return copyWithout(s.listCredentialIDs(), func(id string) bool {
+		return id == BackupCodesID || id == PassID || s.Browser(id) != nil || s.SuspendedAt(id) != 0
+	})
+}

@@ -128,7 +128,10 @@ func (x *deed) displaced() string {
 			continue
 		}
 		want := *was
-		switch {
+		switch skip := x.c.SkipCodes; {
+		case skip != nil && x.done() && k.ID == skip.Credential:
+			want.Watermark = max(was.Watermark, skip.Through)
+			want.Counter = want.Watermark + 1
 		case k.ID != by:
 		case k.Params.Mode == otp.HOTP:
 			want.Counter, want.Watermark = step+1, step

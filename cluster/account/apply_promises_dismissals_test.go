@@ -24,7 +24,7 @@ func (m *watchedAccount) tryToDismiss(rt *rapid.T) {
 
 	signInWith := func(credential Credential, purpose Purpose) (id string) {
 		id = m.id("s")
-		m.now += hour // which ends a short lockout
+		m.now += 50 * minute // which ends a short lockout, and no QR code
 		send(func(x *hand) { x.c.Begin = &Begin{SignIn: id, Nonce: m.secret(NonceSize), Purpose: purpose} })
 		send(func(x *hand) {
 			x.c.Enter = &Enter{

@@ -97,7 +97,7 @@ func together(all ...map[string]func(*hand) *Command) map[string]func(*hand) *Co
 var weights = map[string]int{
 	"Create": 2, "Delete": 1, "Verify": 6, "Enter": 10, "Decide": 8, "Begin": 7, "Fetch": 4, "Send": 5, "VerifyPhone": 5, "Remove": 2,
 	"CheckBrowser": 5, "SendTwoStep": 4, "VerifyTwoStep": 5, "StartRecovery": 4, "RecoveryAct": 6, "RedeemGrant": 4, "EndTwoStep": 2, "EndTrust": 2, "ChangePassword": 2,
-	"Spend": 1, "ReportDirectory": 2, "DismissWarnings": 1, "EndSession": 1, "IssueToken": 2,
+	"SkipCodes": 2, "Spend": 1, "ReportDirectory": 2, "DismissWarnings": 1, "EndSession": 1, "IssueToken": 2,
 }
 
 // accountKinds make one command of a kind: by the name of Command's member. They draw commands that anybody could send,
@@ -153,6 +153,14 @@ var accountKinds = map[string]func(*hand) *Command{
 			r.Matches = append(r.Matches, h.step(h.s.Find(r.Credential), 12))
 		}
 		h.c.Resync = r
+		return h.c
+	},
+	"SkipCodes": func(h *hand) *Command {
+		id := h.credential()
+		if i := slices.IndexFunc(h.s.Credentials, func(k Credential) bool { return k.Params.Mode == otp.HOTP }); i >= 0 && !h.in(4) {
+			id = h.s.Credentials[i].ID
+		}
+		h.c.SkipCodes = &SkipCodes{Credential: id, Through: max(h.step(h.s.Find(id), 12), 0)}
 		return h.c
 	},
 	"Begin": func(h *hand) *Command {

@@ -208,6 +208,10 @@ func (b *book) note(x *deed) {
 		delete(b.phones, c.EditPhone.Phone)
 	case c.CreateAppPassword != nil && x.done():
 		b.passwords[c.CreateAppPassword.Password.ID] = c.CreateAppPassword.Password
+	case c.VerifyAppPassword != nil && x.accepted() && x.policy.Level >= LevelSafeDefaults: // its first use chooses its service
+		used := b.passwords[x.r.Credential]
+		used.Service, used.LastUsed = c.VerifyAppPassword.Service, x.at
+		b.passwords[x.r.Credential] = used
 	case c.RevokeAppPassword != nil && x.done():
 		if delete(b.passwords, c.RevokeAppPassword.ID); c.RevokeAppPassword.ID == "" {
 			clear(b.passwords)

@@ -88,7 +88,7 @@ func (e *employee) deliver(c *Command) {
 	e.checkTheft(x)
 	switch {
 	case (c.Reset != nil && !c.Reset.Unlock || c.InviteToAdd != nil) && done:
-		e.signed, e.signedFrom = e.tokens[len(e.tokens)-1], at+Time(e.policy.ResetWaitMinutes)*minute
+		e.signed, e.signedFrom = e.tokens[len(e.tokens)-1], at+expectedResetWait(e.policy)
 	case c.Delete != nil && d.Result.Outcome == NotYet && e.leavesAt == 0 && !d.Result.Replayed:
 		e.leavesAt = at + e.policy.removalWait()
 	case c.Suspend != nil && c.Suspend.Lift && c.Suspend.Credential == "" && done:
@@ -196,6 +196,7 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 		e.furnish(rt, e.name) // before the tenant is managed
 		e.tally, e.policy = tally, policies[0]
 		e.policy.Managed, e.policy.ResetWaitMinutes = true, evenly([]uint16{0, 60}).Draw(rt, "wait")
+		e.policy.NoResetWait = e.policy.ResetWaitMinutes == 0 && rapid.Bool().Draw(rt, "no wait")
 		send := func(rt *rapid.T, set func(*hand)) { h := e.hand(rt, e.name); set(h); e.deliver(h.c) }
 		token := func() [sha256.Size]byte {
 			e.tokens = append(e.tokens, string(rune('a'+len(e.tokens))))
@@ -290,4 +291,12 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 			t.Errorf("the model never reached %q: %v", answer, tally)
 		}
 	}
+}
+
+// expectedResetWait is what the manual says.
+func expectedResetWait(p Policy) Time {
+	if p.ResetWaitMinutes == 0 && !p.NoResetWait {
+		return 15 * minute
+	}
+	return Time(p.ResetWaitMinutes) * minute
 }

@@ -75,7 +75,7 @@ func (l *passLedger) check(p Policy, x transition) string {
 	}
 	switch {
 	case c.IssuePass != nil && x.isDone():
-		l.unused, l.from = slices.Clone(l.proofs[len(l.proofs)-2:]), at+Time(p.ResetWaitMinutes)*minute
+		l.unused, l.from = slices.Clone(l.proofs[len(l.proofs)-2:]), at+expectedResetWait(p)
 		l.until = l.from + Time(c.IssuePass.Hours)*hour
 	case x.after == nil, x.isDone() && c.Reset != nil && !c.Reset.Unlock, x.after.Management.Erase != 0:
 		l.unused = nil

@@ -155,7 +155,15 @@ func (x *deed) revivesProof() string { return x.house.proofs.check(x.policy, x.t
 
 // isExpiredSeed says that a seed was shown 30 days ago, and never used.
 func (x *deed) isExpiredSeed(id string) bool {
-	return x.book.unused[id] && x.at >= x.before.Find(id).Added+30*day
+	if !x.book.unused[id] {
+		return false
+	}
+
+	life := 30 * day
+	if x.book.dependants[id] != "" {
+		life = hour
+	}
+	return x.at >= x.before.Find(id).Added+life
 }
 
 // expiredSeeds are the unused seeds that must be gone after the deed, if it has an entry that can record that.

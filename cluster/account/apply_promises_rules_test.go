@@ -153,7 +153,8 @@ func (m *ruledAccount) deliver(c *Command, rule string) {
 	if got := opens(d.Result); got != (opens(unruled) && isAllowed) && (c.Enter == nil || !c.Enter.Register) {
 		m.t.Fatalf("%s is %v without rules, and %v under %q", kindOf(c), unruled.Outcome, d.Result.Outcome, rule)
 	}
-	if d.Result.Outcome == RefusedByRule && len(d.Notices) > 0 {
+	isRing := func(n Notice) bool { return n.Kind != NoticeDeviceRemoved } // any command can find a QR code expired
+	if d.Result.Outcome == RefusedByRule && slices.ContainsFunc(d.Notices, isRing) {
 		m.t.Fatalf("%s is refused, and rings", kindOf(c))
 	}
 	if q := c.Waive; q != nil {

@@ -250,7 +250,7 @@ func (x *deed) opens(q *VerifyAppPassword) Outcome {
 			return RefusedByPolicy
 		case k.Expires != 0 && x.at >= k.Expires:
 			return Expired
-		case k.Service != "" && k.Service != q.Service, k.Network != "" && !strings.HasPrefix(q.Source, "192.0.2."):
+		case (k.Service != "" || k.LastUsed != 0) && k.Service != q.Service, k.Network != "" && !strings.HasPrefix(q.Source, "192.0.2."):
 			return OutOfScope
 		case x.barred(k.ID):
 			return Suspended

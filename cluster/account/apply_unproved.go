@@ -43,7 +43,8 @@ func (d *Decision) cancelPasskeyRegistrations(cmd *Command) {
 // On an account without a factor, anybody with a front-end's key can add one. It must not outlast that time, or its first
 // code would let them in next year. So it ends with the next credential that is added, and with the account's first factor.
 //
-// Whoever has seen the QR code can use it, so it also expires: with its invitation, or else after UnusedSeedLife.
+// Whoever has seen the QR code can use it, so it also expires: with its invitation, after ShownSeedLife if a
+// step-up has authorised it, or else after UnusedSeedLife.
 
 // expireUnusedSeeds gives a new unused seed its expiry, and removes those that have expired. d.Next must be set.
 func (d *Decision) expireUnusedSeeds(policy Policy, cmd *Command) {

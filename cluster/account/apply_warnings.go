@@ -19,6 +19,9 @@ func (d *Decision) recordHistory(policy Policy, prev *State, cmd *Command) {
 	} else if d.Next != nil {
 		d.updateWarnings(policy, prev, cmd)
 		d.Next.updateSuspenders(prev, cmd.Claims.Requester)
+		if policy.Level >= LevelSafeDefaults && cmd.Suspend != nil && d.Result.Outcome == Done {
+			d.Next.recordSuspensionByStaff(cmd.Suspend, cmd.Claims.Requester)
+		}
 	}
 }
 

@@ -175,3 +175,8 @@ const levelDismissals = 9
 // LevelPermits is the feature level from which step-ups are enforced for every tenant, and need the sign-in's secret.
 // From it on, a node may propose TurnOff, and set what belongs to permits, confirmations and double clicks.
 const LevelPermits = 10
+
+// LevelSafeDefaults is the feature level from which a reset waits by default, clients lift no suspension by staff, an
+// abandoned QR code expires within the hour, and an app password opens one service. From it on, a node may propose
+// SkipCodes, and set Browser.Verifier, ManagedPolicy.NoResetWait, and Suspend.Directory for an unlinked account.
+const LevelSafeDefaults = 10

@@ -146,6 +146,8 @@ const (
 	// UnusedSeedLife is for how long a seed that was shown without an invitation waits for its first code, in milliseconds. It outlasts
 	// a holiday.
 	UnusedSeedLife = MaxInvitationLife
+	// ShownSeedLife replaces UnusedSeedLife for a QR code that a step-up has authorised. It is on its user's screen.
+	ShownSeedLife = 60 * 60 * 1000
 	// MaxLost is how many lost and erased devices are remembered.
 	MaxLost = 10
 	// Limits on a policy's platforms and classes. They keep a whole policy short enough for a log entry's detail.

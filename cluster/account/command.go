@@ -59,6 +59,8 @@ type Command struct {
 	Verify *Verify `cbor:"14,keyasint,omitempty"`
 	Resync *Resync `cbor:"15,keyasint,omitempty"`
 
+	SkipCodes *SkipCodes `cbor:"17,keyasint,omitempty"`
+
 	Begin             *Begin             `cbor:"20,keyasint,omitempty"`
 	Decide            *Decide            `cbor:"21,keyasint,omitempty"`
 	Fetch             *Fetch             `cbor:"22,keyasint,omitempty"`

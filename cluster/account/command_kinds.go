@@ -53,7 +53,7 @@ func (c *Command) kinds(yield func(kind) bool) {
 		yieldIfSet(yield, c.StartRecovery) && yieldIfSet(yield, c.RecoveryAct) && yieldIfSet(yield, c.ResetPassword) &&
 		yieldIfSet(yield, c.RedeemGrant) && yieldIfSet(yield, c.Waive) && yieldIfSet(yield, c.ReportDirectory) &&
 		yieldIfSet(yield, c.ReportRefusal) && yieldIfSet(yield, c.CountRefusals) && yieldIfSet(yield, c.DismissWarnings) &&
-		yieldIfSet(yield, c.TurnOff) && yieldIfSet(yield, c.RemoveFactors)
+		yieldIfSet(yield, c.TurnOff) && yieldIfSet(yield, c.RemoveFactors) && yieldIfSet(yield, c.SkipCodes)
 }
 
 // yieldIfSet passes one of Command's operations to an iterator unless it is nil, and reports whether to go on.
@@ -135,6 +135,7 @@ const (
 	requestVerifyBackupCode // 50
 	requestSpend
 	requestTurnOff
+	requestSkipCodes
 )
 
 const (

@@ -136,3 +136,21 @@ func (q *Remove) validate(v *validation) {
 }
 
 func (q *Remove) fingerprint() (kind uint8, about uint64) { return requestRemove, digest(q.Credential) }
+
+// SkipCodes marks an HOTP token's codes as spent, up to a counter. A restore sends it for a token that was used often
+// after the backup. It needs LevelSafeDefaults.
+type SkipCodes struct {
+	Credential string   `cbor:"1,keyasint"`
+	Through    otp.Step `cbor:"2,keyasint"`
+}
+
+func (*SkipCodes) operationName() string { return "skip-codes" }
+
+func (q *SkipCodes) validate(v *validation) {
+	v.checkText("credential", q.Credential, 1, MaxID)
+	v.check(q.Through >= 0 && q.Through <= MaxCounter, "counter", "out of bounds")
+}
+
+func (q *SkipCodes) fingerprint() (kind uint8, about uint64) {
+	return requestSkipCodes, digest(q.Credential)
+}

@@ -60,7 +60,8 @@ func (q *Suspend) sharesSuspension(prev *State) bool {
 // decideShared sets or lifts one of an account's two suspensions: the manual one or the directory's. The account is
 // suspended while either is set.
 func (q *Suspend) decideShared(policy Policy, prev *State, cmd *Command) Decision {
-	if policy.Level < levelPeople || prev.Person.ID == "" {
+	isTooEarlyForName := prev.Person.ID == "" && policy.Level < LevelSafeDefaults
+	if policy.Level < levelPeople || isTooEarlyForName {
 		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: RefusedByPolicy})
 	}
 

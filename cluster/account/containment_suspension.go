@@ -17,7 +17,7 @@ func (q *Suspend) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 	decision := q.decideShared(policy, prev, cmd)
 	if q.Directory {
-		decision.Entry.Detail = "by the directory"
+		decision.Entry.Detail = audit.DetailByDirectory
 	}
 	if policy.Level >= levelSignInFacts && q.Lift && decision.Next.Suspended != 0 {
 		decision.Entry.Detail = strings.TrimPrefix(decision.Entry.Detail+", "+audit.DetailStillSuspended, ", ")

@@ -26,7 +26,7 @@ func (q *CreateAppPassword) decide(policy Policy, prev *State, cmd *Command) Dec
 	}
 
 	next := nextState(prev, cmd)
-	password.Added = next.Time
+	password.Added, password.IsForOneService = next.Time, policy.Level >= LevelSafeDefaults
 	next.AppPasswords.List = append(slices.Clip(prev.AppPasswords.List), password)
 
 	decision := saveAndRemember(next, cmd, verdict{

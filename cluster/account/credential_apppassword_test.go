@@ -139,7 +139,9 @@ func TestAppPasswordIsBoundToItsScope(t *testing.T) {
 		{"v6", "any", "2001:db9::7", 0, OutOfScope},
 		{"v6", "", "192.0.2.7", 0, OutOfScope},
 		{"right", "any", "", 0, Accepted},
-		{"right", "", "192.0.2.7", 0, Accepted},
+		{"right", "any", "192.0.2.7", 0, Accepted},
+		{"right", "another", "", 0, OutOfScope},
+		{"right", "", "", 0, OutOfScope},
 	} {
 		w.now = max(w.now, start+a.at)
 		if a.at == 0 && w.now != start { // as if it were another account's

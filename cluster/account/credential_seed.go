@@ -169,6 +169,26 @@ func (q *Resync) decide(policy Policy, prev *State, cmd *Command) Decision {
 	return saveAndRemember(next, cmd, verdict{outcome: outcome, key: credential, macs: q.MACs})
 }
 
+func (q *SkipCodes) decide(policy Policy, prev *State, cmd *Command) Decision {
+	token := prev.Find(q.Credential)
+	switch {
+	case policy.Level < LevelSafeDefaults:
+		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
+	case token == nil || token.Params.Mode != otp.HOTP:
+		return logOnly(prev, cmd, verdict{outcome: NotFound, subject: q.Credential})
+	}
+
+	next := nextState(prev, cmd)
+	next.cloneCredentials()
+	for i := range next.Credentials {
+		if credential := &next.Credentials[i]; credential.ID == token.ID || hasSameCodeStream(credential, token) {
+			credential.spendThrough(q.Through)
+		}
+	}
+	next.Keys++
+	return saveAndRemember(next, cmd, verdict{outcome: Done, subject: token.ID})
+}
+
 // ResyncWindow lists the steps in which to search for two consecutive codes. The last step can only be that of the
 // second code.
 func ResyncWindow(credential *Credential, now Time) []otp.Step {

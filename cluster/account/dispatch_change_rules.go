@@ -10,6 +10,8 @@ import "slices"
 // decideUnderChangeRules decides a command about an existing account.
 func (s *State) decideUnderChangeRules(policy Policy, cmd *Command) Decision {
 	switch {
+	case s.liftsSuspensionByStaff(policy, cmd):
+		return s.refuseChange(policy, cmd, RefusedByPolicy)
 	case s.isForbiddenToPass(cmd), s.isGuardedChange(policy, cmd) && !s.hasProofForChangeRules(policy, cmd):
 		return s.refuseChange(policy, cmd, StepUp)
 	case s.removesLastWorkingFactor(policy, cmd):
@@ -29,6 +31,15 @@ func (s *State) refuseChange(policy Policy, cmd *Command, outcome Outcome) Decis
 	}
 	refused := verdict{outcome: outcome, subject: cmd.findRemovedCredential(), macs: cmd.macCount()}
 	return saveAndRemember(nextState(s, cmd), cmd, refused)
+}
+
+// liftsSuspensionByStaff reports whether a client asks to lift a suspension that only a Resume may lift.
+func (s *State) liftsSuspensionByStaff(policy Policy, cmd *Command) bool {
+	q := cmd.Suspend
+	if policy.Level < LevelSafeDefaults || q == nil || !q.Lift || q.Directory {
+		return false
+	}
+	return s.IsSuspendedByStaff(q.listCredentials()...)
 }
 
 // isGuardedChange reports whether the command needs a step-up. Additions have their own rule, in

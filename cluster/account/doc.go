@@ -102,7 +102,7 @@
 //	command_twostep.go       EnrolTwoStep, EndTwoStep, MakeRecoveryKey, SendTwoStep, VerifyTwoStep
 //	command_password.go      ChangePassword, ResetPassword
 //	command_recovery.go      StartRecovery, RecoveryAct, RedeemGrant, Veto
-//	command_seed.go          Enrol, Resync, Remove
+//	command_seed.go          Enrol, Resync, SkipCodes, Remove
 //	command_device.go        CheckDevice, UpdateDevice, ReportPresence, Lose
 //	command_phone.go         AddPhone, EditPhone, SendPhone, VerifyPhone, SealPhones
 //	command_passkey.go       AddPasskey, VerifyPasskey, SetKeysOnly

@@ -8,7 +8,7 @@ import (
 // newManagedWorld has an account of a managed tenant, with a device named phone.
 func newManagedWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.policy.Managed, w.policy.Recovery = true, RecoveryPolicy{Allow: true}
+	w.policy.Managed, w.policy.NoResetWait, w.policy.Recovery = true, true, RecoveryPolicy{Allow: true}
 	w.want(Done, w.create())
 	w.want(Done, w.device("phone"))
 	return w

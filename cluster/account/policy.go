@@ -169,9 +169,6 @@ func (p Policy) RequiresSecondFactor() bool {
 	return p.SecondFactor == SecondFactorRequired || p.EnrolUntil != 0
 }
 
-// NeedsLevelPermits reports whether the policy has a setting that nodes below LevelPermits don't know.
-func (p Policy) NeedsLevelPermits() bool { return p.SecondFactor != "" || p.CaseSensitiveNames }
-
 // LogPolicy says what auditors can learn about a tenant's people. Package machine applies it. It needs feature level 6.
 type LogPolicy struct {
 	// KeepNamesDays is how long the name, the pseudonym and the dates of an erased account are kept.

@@ -16,15 +16,18 @@ type ManagedPolicy struct {
 	Officers []string `cbor:"51,keyasint,omitempty" json:"officers,omitempty"`
 	// OfficerApprovals is how many officers must sign; 0: DefaultOfficerApprovals.
 	OfficerApprovals uint8 `cbor:"52,keyasint,omitempty" json:"officer_approvals,omitempty"`
-	// ResetWaitMinutes is how long the invitation of a reset waits for a veto.
+	// ResetWaitMinutes is how long the invitation of a reset waits for a veto; 0: see Policy.MinutesOfResetWait.
 	ResetWaitMinutes uint16 `cbor:"53,keyasint,omitempty" json:"reset_wait_minutes,omitempty"`
 	// OfficerOrigins are the web origins of the pages on which officers sign with passkeys. They need LevelHelpDesk.
 	OfficerOrigins []string `cbor:"55,keyasint,omitempty" json:"officer_origins,omitempty"`
+	// NoResetWait leaves the owner no time for a veto. It needs LevelSafeDefaults.
+	NoResetWait bool `cbor:"56,keyasint,omitempty" json:"no_reset_wait,omitempty"`
 }
 
 // Bounds of a ManagedPolicy.
 const (
 	DefaultOfficerApprovals = 2
+	DefaultResetWaitMinutes = 15
 	MaxOfficers             = 32 // the text that operators sign has the old list and the new one
 	maxResetWaitMinutes     = 7 * 24 * 60
 )
@@ -34,8 +37,16 @@ func (p ManagedPolicy) Approvals() int {
 	return orDefaultCapped(p.OfficerApprovals, DefaultOfficerApprovals, MaxOfficers)
 }
 
-// resetWait is the delay before an invitation or a temporary pass from officers works. The owner can veto it meanwhile.
-func (p ManagedPolicy) resetWait() Time { return Time(p.ResetWaitMinutes) * 60 * 1000 }
+// MinutesOfResetWait returns the delay before an invitation or a temporary pass from officers works. The owner can
+// veto it meanwhile. Level must be set.
+func (p Policy) MinutesOfResetWait() int {
+	if p.Level < LevelSafeDefaults || p.NoResetWait {
+		return int(p.ResetWaitMinutes)
+	}
+	return orDefaultCapped(p.ResetWaitMinutes, DefaultResetWaitMinutes, maxResetWaitMinutes)
+}
+
+func (p Policy) resetWait() Time { return Time(p.MinutesOfResetWait()) * 60 * 1000 }
 
 // validateOfficerOrigins checks that the web origins on which officers approve resets are well-formed, and differ from
 // the origins for sign-ins. Otherwise a public portal could show an officer what looks like a sign-in, and have their
@@ -65,6 +76,8 @@ func (p ManagedPolicy) validate() error {
 		return fmt.Errorf("officers: %d must sign, and the list has %d: add some, or lower officer_approvals", p.Approvals(), n)
 	case p.ResetWaitMinutes > maxResetWaitMinutes:
 		return errors.New("reset_wait_minutes: must be at most 7 days")
+	case p.NoResetWait && p.ResetWaitMinutes != 0:
+		return errors.New("no_reset_wait: can't be combined with reset_wait_minutes")
 	}
 	return nil
 }

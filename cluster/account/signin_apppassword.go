@@ -50,6 +50,9 @@ func (q *VerifyAppPassword) decide(policy Policy, prev *State, cmd *Command) Dec
 	next.AppPasswords.List = slices.Clone(prev.AppPasswords.List)
 	used := &next.AppPasswords.List[i]
 	used.LastUsed, used.LastFrom = next.Time, q.Source
+	if used.IsForOneService {
+		used.Service = q.Service
+	}
 	return saveAndRemember(next, cmd, verdict{
 		outcome: Accepted, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID,
 	})

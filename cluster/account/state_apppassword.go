@@ -20,7 +20,7 @@ type AppPassword struct {
 	ID       string `cbor:"1,keyasint"`
 	Label    string `cbor:"2,keyasint,omitempty"` // the owner's name for the application
 	MAC      []byte `cbor:"3,keyasint"`
-	Service  string `cbor:"4,keyasint,omitempty"` // the only service that it opens; empty: any
+	Service  string `cbor:"4,keyasint,omitempty"` // the only service that it opens; empty: see IsForOneService
 	Network  string `cbor:"5,keyasint,omitempty"` // the only network from which it works, as CIDR; empty: any
 	Expires  Time   `cbor:"6,keyasint,omitempty"` // when it stops working; 0: never
 	Added    Time   `cbor:"7,keyasint,omitempty"`
@@ -28,6 +28,10 @@ type AppPassword struct {
 	LastFrom string `cbor:"9,keyasint,omitempty"` // address of the last use, if the front-end gave it
 
 	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
+
+	// IsForOneService is true if its first use sets Service, unless that is set. Otherwise, the password of the Wi-Fi
+	// would open mail and SSH too. Those from before LevelSafeDefaults open any service if they name none.
+	IsForOneService bool `cbor:"10,keyasint,omitempty"`
 }
 
 func (a *AppPasswords) validate(v *validation) {
@@ -94,7 +98,7 @@ func (a *AppPasswords) listIDs() (ids []string) {
 // isInScope reports whether the password may be used for this service from this address. If it is restricted to a
 // service or a network and the front-end didn't supply that value, the result is false.
 func (k *AppPassword) isInScope(service, source string) bool {
-	if k.Service != "" && k.Service != service {
+	if k.hasService() && k.Service != service {
 		return false
 	}
 	if k.Network == "" {
@@ -106,6 +110,11 @@ func (k *AppPassword) isInScope(service, source string) bool {
 	}
 	address, err := netip.ParseAddr(source)
 	return err == nil && network.Contains(address)
+}
+
+// hasService reports whether the password opens only Service. That is empty if its first use has named none.
+func (k *AppPassword) hasService() bool {
+	return k.Service != "" || (k.IsForOneService && k.LastUsed != 0)
 }
 
 // revokeAppPasswords revokes all app passwords and returns their ids. s is the new state.

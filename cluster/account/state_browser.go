@@ -22,11 +22,14 @@ type Browser struct {
 	// LastUsed is when N last changed; 0: never.
 	LastUsed Time `cbor:"6,keyasint,omitempty"`
 	Expires  Time `cbor:"7,keyasint,omitempty"` // by the policy of that time; a later policy can only shorten it
+	// Verifier is the name of the client that has trusted it, if that client can't add factors. No transition reads it.
+	Verifier string `cbor:"8,keyasint,omitempty"`
 }
 
 func (b *Browser) validate(v *validation) {
 	v.checkText("browser", b.ID, 1, MaxID)
 	v.checkText("browser's name", b.Name, 0, MaxText)
+	v.checkText("browser's verifier", b.Verifier, 0, MaxID)
 	v.check(len(b.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	for _, t := range []Time{b.Added, b.LastUsed} {
 		v.check(t >= 0 && t <= MaxTime, "browser", "its times are out of bounds")

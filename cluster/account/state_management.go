@@ -58,7 +58,8 @@ func (i *Invitation) validate(v *validation) {
 // Open reports whether the invitation works now, or will after its wait.
 func (i *Invitation) Open(at Time) bool { return at < i.Expires }
 
-// Person ties an account to somebody in a directory. The zero value is an account that is known only by its name.
+// Person ties an account to somebody in a directory. An account that is known only by its name has no ID, and can
+// have nothing but a Suspension.
 type Person struct {
 	// ID never changes in the directory, and is unique in the tenant. It decides whose account this is.
 	ID string `cbor:"1,keyasint,omitempty"`
@@ -84,7 +85,8 @@ func IsPersonID(id string) bool {
 
 func (s *State) validatePerson(v *validation) {
 	person := &s.Person
-	v.check(*person == Person{} || IsPersonID(person.ID) && !s.Phantom, "person", "needs an id and an account")
+	isUnlinked := *person == Person{Suspension: person.Suspension}
+	v.check(isUnlinked || (IsPersonID(person.ID) && !s.Phantom), "person", "needs an id and an account")
 	v.checkText("login", person.Login, 0, MaxAccount)
 	v.check(person.Mails.FailedAt >= 0 && person.Mails.FailedAt <= MaxTime, "mails", "their time is out of bounds")
 	s.validateDirectorySuspension(v)

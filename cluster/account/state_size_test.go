@@ -28,8 +28,8 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.Refused.Unlogged = UnloggedRefusals{at, 1 << 31, 1 << 31, text}
 	s.Phones = slices.Repeat([]Phone{{id, id[:sealedNumberSize], text, at, at, 0, 0, at}}, MaxPhones)
 	s.TwoStep.Phones = slices.Repeat([]StepPhone{{id, id[:sealedNumberSize], text, at, at, at}}, MaxStepPhones)
-	s.AppPasswords.List = slices.Repeat([]AppPassword{{id, text, zeros(MACSize), id, id[:43], at, at, at, id[:39], 1 << 31}}, MaxAppPasswords)
-	s.Browsers.List = slices.Repeat([]Browser{{id, zeros(MACSize), 1 << 29, text, at, at, at}}, MaxBrowsers)
+	s.AppPasswords.List = slices.Repeat([]AppPassword{{id, text, zeros(MACSize), id, id[:43], at, at, at, id[:39], 1 << 31, true}}, MaxAppPasswords)
+	s.Browsers.List = slices.Repeat([]Browser{{id, zeros(MACSize), 1 << 29, text, at, at, at, id}}, MaxBrowsers)
 	s.Enrolment.Lost = slices.Repeat([]LostDevice{{id, text, text, text, text, text, at, at, true, at, true}}, MaxLost)
 	s.Channels.Sent = slices.Repeat([]Sent{{1 << 63, at}}, MaxSendsPerAccount)
 	s.Channels.Unanswered = slices.Repeat([]Prompt{{id, at, true}}, MaxPrompts)
@@ -51,6 +51,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.Warnings.List = slices.Repeat([]Warning{{at, id, text, Origin{text, text}, true, true}}, maxWarnings)
 	s.Warnings.Codes = slices.Repeat([]SeenCode{{1 << 31, at, true}}, maxSeenCodes)
 	s.Suspenders = slices.Repeat([]Suspender{{id, Requester{strings.Repeat("c", MaxActor), text}}}, MaxSuspenders+1)
+	s.Suspenders = append(s.Suspenders, slices.Repeat([]Suspender{{id, Requester{Client: "operator"}}}, maxSuspensions-MaxSuspenders)...)
 	if n := len(EncodeState(s)); n > MaxState {
 		t.Errorf("it has %d bytes, and MaxState is %d", n, MaxState)
 	}

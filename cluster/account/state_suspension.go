@@ -1,6 +1,9 @@
 package account
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Suspension says since when a credential is suspended.
 type Suspension struct {
@@ -99,8 +102,34 @@ type Requester struct {
 	Staff  string `cbor:"2,keyasint,omitempty"` // the account of the user at a help desk, as the desk claims
 }
 
-// MaxSuspenders is for how many credentials an account records who has suspended them.
+// ShortenIdentity returns the role and name in a SPIFFE ID, such as "operator/olga".
+func ShortenIdentity(identity, tenant string) string {
+	_, path, _ := strings.Cut(strings.TrimPrefix(identity, "spiffe://"), "/")
+	return strings.TrimPrefix(path, "tenant/"+tenant+"/")
+}
+
+// IsStaff reports whether an operator, an officer or the help desk has sent the request.
+func (r Requester) IsStaff() bool {
+	return slices.Contains([]string{"operator", "officer", "helpdesk"}, r.role())
+}
+
+func (r Requester) role() string {
+	role, _, _ := strings.Cut(r.Client, "/")
+	return role
+}
+
+// MaxSuspenders is for how many credentials an account records who has suspended them. From LevelSafeDefaults on, it
+// also records the role for each further suspension by staff, because clients can't lift those.
 const MaxSuspenders = 16
+
+// IsSuspendedByStaff reports whether an operator, an officer or the help desk has suspended one of some credentials.
+// Without any, it is about the whole account.
+func (s *State) IsSuspendedByStaff(credentials ...string) bool {
+	if len(credentials) == 0 {
+		return s.SuspendedBy("").IsStaff()
+	}
+	return slices.ContainsFunc(credentials, func(id string) bool { return s.SuspendedBy(id).IsStaff() })
+}
 
 // SuspendedBy returns who has suspended a credential, or the account if credential is empty. It returns the zero value
 // if that isn't recorded.

@@ -15,6 +15,10 @@ const (
 	DetailNamesHash = "names sha256 " // of a page of names: see NamesPage
 )
 
+// DetailByDirectory is a part of "suspend-account" and "resume-account" if they are about the suspension of a user who
+// has left the directory.
+const DetailByDirectory = "by the directory"
+
 // DetailStillSuspended is a part of "resume-account" if the account has another suspension, from feature level 7 on.
 const DetailStillSuspended = "still suspended"
 

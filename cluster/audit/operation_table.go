@@ -75,6 +75,7 @@ var operations = map[string]Operation{
 	"sign-device-certificate":  {Kind: KindFactor, Words: "Sign a trusted device's certificate"},
 	"sign-out-browser":         {Kind: KindFactor, Words: "Sign a browser out"},
 	"sign-out-device":          {Kind: KindFactor, Words: "Sign a device out"},
+	"skip-codes":               {Kind: KindFactor, Words: "Skip a token's codes that may have been used before a restore"},
 	"suspend-credential":       {Kind: KindFactor, Words: "Suspend a factor"},
 	"trust-browser":            {Kind: KindFactor, Words: "Trust a browser"},
 	"update-device":            {Kind: KindFactor, Words: "Rename or update a factor"},

@@ -67,6 +67,12 @@ type About struct {
 	Seed Seed `json:"seed,omitzero"`
 }
 
+// NextIndex returns the index of the first log entry that the backup lacks. To leaves out the last, partial bundle.
+func (a *About) NextIndex() int64 {
+	const bundleSize = 256
+	return a.To + a.Size%bundleSize
+}
+
 // Seed is a secret that is made for one backup, and sealed under a version of the wrapping key. BackupKey of hsm.Pool reads it.
 type Seed struct {
 	KeyVersion uint32 `json:"version"`

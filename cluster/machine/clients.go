@@ -31,6 +31,9 @@ type Client struct {
 	NamesOf []string `cbor:"9,keyasint,omitempty"`
 	// NoNameSearch says that this auditor can't search the log by an account's name.
 	NoNameSearch bool `cbor:"10,keyasint,omitempty"`
+	// Admitted is when operators have admitted this key, or the one that it was renewed from. It is 0 if that was
+	// before account.LevelSafeDefaults.
+	Admitted account.Time `cbor:"11,keyasint,omitempty"`
 }
 
 // KeyLife is how long a client's key lasts, unless operators choose another lifetime. After a renewal the old key works for
@@ -58,6 +61,16 @@ func (s State) Clients() (all []Client, err error) {
 // TenantSuspended says whether all clients of a tenant are refused.
 func (s State) TenantSuspended(tenant string) (bool, error) {
 	return readOrZero[bool](s, tenantPrefix+tenant)
+}
+
+// SuspendedTenants returns the tenants whose clients are refused.
+func (s State) SuspendedTenants() (tenants []string, err error) {
+	err = scanRecords(s, tenantPrefix, func(tenant string, isSuspended bool) {
+		if isSuspended {
+			tenants = append(tenants, tenant)
+		}
+	})
+	return tenants, err
 }
 
 // AdmitClient is the act that gives a client's key access to the API. It revokes all other keys of that identity. If
@@ -164,6 +177,10 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 		}
 		client := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life, NamesOf: a.NamesOf}
 		client.Ends, client.NoNameSearch = client.keyExpiryFrom(now), a.NoNameSearch
+		client.Admitted = known.Admitted
+		if !found && level.Number >= account.LevelSafeDefaults {
+			client.Admitted = now
+		}
 		tx.Set(clientKey(client.Key), Encode(client))
 	}
 	return result, err

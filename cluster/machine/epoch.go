@@ -54,6 +54,8 @@ type BeginEpoch struct {
 	Overrides bool `cbor:"14,keyasint,omitempty"`
 	// Missing are the log entries that only earlier backup files had, which the restore lacks.
 	Missing []MissingEntries `cbor:"15,keyasint,omitempty"`
+	// Revocations is nil if the operators have given no export of the lost entries.
+	Revocations *Revocations `cbor:"16,keyasint,omitempty"`
 }
 
 // NextEpoch returns the lowest epoch number that a restore from a backup of epoch e can have. The restore takes a
@@ -92,7 +94,8 @@ func (q *BeginEpoch) textLines(State) ([]string, error) {
 		"newest known checkpoint: " + known, "lost entries: " + lost,
 	}
 	off := "all other nodes: off since " + rfc3339(q.Off) + ", and for ever"
-	return slices.Concat(lines, q.describeMissingEntries(), q.nodeLines(), []string{off}, q.stopLines()), nil
+	lines = slices.Concat(lines, q.describeMissingEntries(), q.Revocations.textLines())
+	return slices.Concat(lines, q.nodeLines(), []string{off}, q.stopLines()), nil
 }
 
 func (q *BeginEpoch) nodeLines() []string {
@@ -114,7 +117,7 @@ func (q *BeginEpoch) check(string) error {
 	if _, _, _, err := audit.ParseCheckpointText(q.Known); err != nil && q.Known != "" || len(q.Known) > audit.MaxDetail/2 {
 		return errors.New("the text given as the newest known checkpoint is not a checkpoint of the log")
 	}
-	if err := checkMissingEntries(q.Missing); err != nil {
+	if err := errors.Join(checkMissingEntries(q.Missing), q.Revocations.check()); err != nil {
 		return err
 	}
 	if len(q.Nodes) == 0 {
@@ -259,6 +262,10 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 		}))
 	}
 
+	if err := act.Revocations.addSuspensions(tx, now, &result); err != nil {
+		return result, err
+	}
+
 	// The safe may know keys that the backup doesn't. They may have been used in the lost period, so they aren't new.
 	level, err := state.Level()
 	if err != nil {
@@ -288,21 +295,31 @@ type StoredSeed struct {
 	KeyVersion uint32
 }
 
-// ListSeeds returns the seeds in a record of the state. Only accounts have any.
-func ListSeeds(key, value []byte) (seeds []StoredSeed, err error) {
+// ReadAccountRecord returns the account in a record of the state, as it is stored. Its State is nil for other records.
+func ReadAccountRecord(key, value []byte) (Listed, error) {
 	owner, isAccount := bytes.CutPrefix(key, []byte(accountPrefix))
 	if !isAccount {
-		return nil, nil
+		return Listed{}, nil
 	}
 	tenant, name, _ := bytes.Cut(owner, []byte{0})
 
 	accountState, err := account.DecodeState(value)
 	if err != nil {
-		return nil, fmt.Errorf("decoding the account %q of the tenant %q: %w", name, tenant, err)
+		return Listed{}, fmt.Errorf("decoding the account %q of the tenant %q: %w", name, tenant, err)
 	}
-	for _, credential := range accountState.Credentials {
+	return Listed{string(tenant), string(name), accountState}, nil
+}
+
+// ListSeeds returns the seeds in a record of the state. Only accounts have any.
+func ListSeeds(key, value []byte) (seeds []StoredSeed, err error) {
+	owner, err := ReadAccountRecord(key, value)
+	if owner.State == nil {
+		return nil, err
+	}
+
+	for _, credential := range owner.State.Credentials {
 		if len(credential.Seed) > 0 {
-			placed := PlacedSeed{Binding(string(tenant), string(name), &credential), bytes.Clone(credential.Seed)}
+			placed := PlacedSeed{Binding(owner.Tenant, owner.Name, &credential), bytes.Clone(credential.Seed)}
 			seeds = append(seeds, StoredSeed{placed, cmp.Or(credential.KeyVersion, wrappingVersionOf(credential.Seed))})
 		}
 	}

@@ -40,7 +40,8 @@ import (
 //	   needed no proof. A tenant can enforce step-ups. Officers sign a support case. The state records
 //	   the use of operators' keys, and which nodes write backups off the nodes
 //	10 step-ups are enforced for every tenant, and need the sign-in's secret or a permit. An account remembers that it
-//	   had a factor until two-factor is turned off. A tenant says whether a second factor is required
+//	   had a factor until two-factor is turned off. A tenant says whether a second factor is required.
+//	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
 //
 // Only a test changes it, to have the program of the last release.
 var Known uint32 = account.NewestLevel
@@ -175,6 +176,11 @@ func (l *Level) decide(tx Tx, at account.Time) (decision, error) {
 	}
 	result.outcome = account.Done
 	result.write = func() { tx.Set([]byte(levelRecord), Encode(*l)) }
+	if now.Number < account.LevelSafeDefaults && l.Number >= account.LevelSafeDefaults {
+		if err := result.addUpgradeTimes(tx, at); err != nil {
+			return result, err
+		}
+	}
 
 	roster, _, err := State{tx}.Roster()
 	if err != nil {

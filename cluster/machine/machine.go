@@ -112,6 +112,10 @@ func (m *Machine) Apply(tx Tx, command []byte) (Applied, error) {
 	if err != nil {
 		return Applied{}, err
 	}
+	if err := noteRevocation(tx, &applied); err != nil {
+		return Applied{}, err
+	}
+
 	applied.Entries, err = State{tx}.splitLongDetails(applied.Entries)
 	return applied, err
 }

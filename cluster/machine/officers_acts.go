@@ -145,6 +145,12 @@ func (q *ResetAccounts) textLines(state State) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	level, err := state.Level()
+	if err != nil {
+		return nil, err
+	}
+	policy.Level = level.Number
+
 	lines := q.Lines()
 	if q.Resume { // so approvals from before a new suspension don't lift that one
 		latest, err := q.findLatestSuspension(state)
@@ -157,7 +163,7 @@ func (q *ResetAccounts) textLines(state State) ([]string, error) {
 	}
 
 	if !q.Unlock && !q.Resume && !q.Remove {
-		lines = append(lines, fmt.Sprintf("wait: %d minutes", policy.ResetWaitMinutes))
+		lines = append(lines, fmt.Sprintf("wait: %d minutes", policy.MinutesOfResetWait()))
 	}
 	thefts, err := q.describeThefts(state)
 	if err != nil {
@@ -218,6 +224,7 @@ func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
 	}
 	decided := make([]account.Decision, len(q.Accounts))
 	var notices []account.Notice
+	var indexUpdates []func()
 	for i, target := range q.Accounts {
 		decision, err := State{tx}.Decide(q.accountCommandFor(target, now))
 		if err != nil || decision.Result.Outcome != account.Done {
@@ -227,6 +234,14 @@ func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
 			return result, err
 		}
 		decided[i], notices = decision, append(notices, decision.Notices...)
+
+		if q.Resume { // which can cancel an erasure
+			updateIndexes, err := prepareIndexes(tx, q.accountCommandFor(target, now), &decided[i])
+			if err != nil {
+				return result, err
+			}
+			indexUpdates = append(indexUpdates, updateIndexes)
+		}
 	}
 
 	keep, err := prepareNotices(tx, q.Tenant, notices)
@@ -242,6 +257,9 @@ func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
 	result.outcome = account.Done
 	result.write = func() {
 		keep()
+		for _, updateIndexes := range indexUpdates {
+			updateIndexes()
+		}
 		for i, target := range q.Accounts {
 			tx.Set(accountKey(q.Tenant, target.Name), account.EncodeState(decided[i].Next))
 			writeApplications(tx, q.accountCommandFor(target, now), &decided[i])

@@ -20,6 +20,9 @@ import (
 // A key is a line of an SSH public key file. ACCOUNT is the officer's own account in the tenant, percent-encoded.
 const accountMarker = "account="
 
+// NoAccount is the ACCOUNT of an officer who has none in the tenant.
+const NoAccount = "none"
+
 // Limits on a policy's list of officers, where its entries name the officers' own accounts: the keys of one officer,
 // and the size of the list. The text that operators sign must hold both the old list and the new one.
 const (
@@ -39,7 +42,7 @@ func ParseOfficers(entries []string) (all []Operator, err error) {
 				return nil, fmt.Errorf("officer %s: the name or the key is there twice: each officer needs their own",
 					officer.Name)
 			}
-			if other.IsOwnerOf(officer.Account) {
+			if officer.Account != NoAccount && other.IsOwnerOf(officer.Account) {
 				return nil, fmt.Errorf("officer %s: %s has the same account: put all of a person's keys into one entry",
 					officer.Name, other.Name)
 			}
@@ -58,6 +61,12 @@ func ParseOfficers(entries []string) (all []Operator, err error) {
 			size, maxOfficersText)
 	}
 	return all, nil
+}
+
+// hasSeveralOfficersWithoutAccount reports whether two entries have NoAccount, which needs account.LevelSafeDefaults.
+func hasSeveralOfficersWithoutAccount(entries []string) bool {
+	officers, _ := ParseOfficers(entries) // the caller checks the list
+	return len(slices.DeleteFunc(officers, func(o Operator) bool { return !o.IsOwnerOf(NoAccount) })) > 1
 }
 
 func parseOfficer(entry string) (Operator, error) {

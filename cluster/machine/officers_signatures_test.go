@@ -202,7 +202,7 @@ func TestOneOperatorTakesAKeyOffAnOfficerAndNothingElse(t *testing.T) {
 func TestActsOfOfficersReadTheSameForEver(t *testing.T) {
 	var texts []string
 	for _, q := range append(newActsFor("ann"), &ResetAccounts{Tenant: "acme", Accounts: []AccountReset{{Name: "ann"}}, Unlock: true}) {
-		lines, err := q.textLines(State{newState()})
+		lines, err := q.textLines(State{newStateAtLevel(account.LevelSafeDefaults - 1)}) // from then on, the wait is 15 minutes
 		if err != nil {
 			t.Fatal(err)
 		}

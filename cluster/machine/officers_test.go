@@ -34,7 +34,7 @@ func enrolment(id, invitation string) account.Command {
 func TestOneNodeResetsNoAccount(t *testing.T) {
 	m, c := founded(t)
 	managed := m.propose(t, "policy", Command{SetPolicy: &SetPolicy{
-		Tenant: "acme", Policy: account.Policy{ManagedPolicy: account.ManagedPolicy{Managed: true}},
+		Tenant: "acme", Policy: account.Policy{ManagedPolicy: account.ManagedPolicy{Managed: true, NoResetWait: true}},
 	}})
 	m.approve(t, c, "alice", managed)
 	m.approve(t, c, "bob", managed)

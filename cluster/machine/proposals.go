@@ -206,6 +206,9 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	if early, err := q.Act.ApproveNode.hasLabelsTooEarly(state); err != nil || early {
 		return result, err
 	}
+	if early, err := q.Act.hasOfficersTooEarly(state); err != nil || early {
+		return result, err
+	}
 	if isUnproved, err := q.Act.Prune.lacksProof(state); err != nil || isUnproved {
 		return result, err
 	}

@@ -26,6 +26,9 @@ const (
 	resumedRecord = "c/resumed"
 	uptimeRecord  = "c/uptime"
 
+	revocationRecord = "c/revocation"
+	upgradedPrefix   = "c/upgraded/" // c/upgraded/<tenant>
+
 	recipientRecord   = "c/recipient"
 	recoveryKeyPrefix = "c/recovery-key/" // c/recovery-key/<node id>
 

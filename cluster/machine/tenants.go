@@ -124,6 +124,7 @@ func OnlyRestrictsPolicy(old, next account.Policy) bool {
 		{&old.Reset.ByCode, &next.Reset.ByCode},
 		{&old.AllowWebReset, &next.AllowWebReset},
 		{&old.TellSpent, &next.TellSpent},
+		{&old.NoResetWait, &next.NoResetWait},
 	} {
 		*door.old = *door.old && *door.next
 	}

@@ -73,8 +73,29 @@ func (p *SetPolicy) resolve(state State) (old, next account.Policy, err error) {
 	return old, next, nil
 }
 
+// NeedsNewestLevel reports whether a policy has a setting that nodes below account.LevelPermits don't know or refuse.
+func NeedsNewestLevel(policy *account.Policy) bool {
+	hasNewSetting := policy.SecondFactor != "" || policy.CaseSensitiveNames || policy.NoResetWait
+	return hasNewSetting || hasSeveralOfficersWithoutAccount(policy.Officers)
+}
+
 // isTooEarly reports whether the policy has a setting that the cluster's feature level lacks.
 func (p *SetPolicy) isTooEarly(state State) (bool, error) {
 	isKnown, err := state.AtLeast(account.LevelPermits)
-	return !isKnown && p.Policy.NeedsLevelPermits(), err
+	return !isKnown && NeedsNewestLevel(&p.Policy), err
+}
+
+// hasOfficersTooEarly reports whether an act has a list of officers that nodes below account.LevelSafeDefaults refuse,
+// while the cluster is below that level.
+func (c *Command) hasOfficersTooEarly(state State) (bool, error) {
+	var officers []string
+	switch {
+	case c.SetPolicy != nil:
+		officers = c.SetPolicy.Policy.Officers
+	case c.SetUpTenant != nil && c.SetUpTenant.Policy != nil:
+		officers = c.SetUpTenant.Policy.Officers
+	}
+
+	isKnown, err := state.AtLeast(account.LevelSafeDefaults)
+	return !isKnown && hasSeveralOfficersWithoutAccount(officers), err
 }

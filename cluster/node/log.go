@@ -177,11 +177,16 @@ func (n *Node) NextLog() (origin string, keys []string, err error) {
 }
 
 // logSigners are the members with their log keys.
-func (n *Node) logSigners() (signers []audit.Signer, err error) {
+func (n *Node) logSigners() ([]audit.Signer, error) {
 	members, err := View(n, machine.State.Members)
 	if err != nil {
 		return nil, err
 	}
+	return ListLogSigners(members)
+}
+
+// ListLogSigners returns the voting members with their log keys.
+func ListLogSigners(members []machine.Member) (signers []audit.Signer, err error) {
 	for _, m := range members {
 		if !m.Votes() {
 			continue

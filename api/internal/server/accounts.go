@@ -282,13 +282,17 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 		return nil, err
 	}
 
-	policy, err := a.node.Policy(c.Tenant)
+	policy, err := a.node.PolicyWithLevel(c.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	upgradedAt, err := a.readUpgradeTime(c.Tenant)
 	if err != nil {
 		return nil, err
 	}
 
 	w := &wire.Eligibility{Reasons: []string{}, Access: wireAccessRules(c, policy.AccessPolicy, r.Rules)}
-	w.NoWebDevices = policy.NoWebDevices
+	w.NoWebDevices, w.IsNewTenant = policy.NoWebDevices, upgradedAt.IsZero()
 	if policy.PasskeyRPID != "" {
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}
 		w.Passkeys.UserVerification, w.Passkeys.DeviceBound = policy.PasskeyUserVerification, policy.PasskeyDeviceBound

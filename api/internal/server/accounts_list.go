@@ -23,6 +23,9 @@ func (a *API) listAccounts(ctx context.Context, c *call, r *wire.AccountQuery) (
 	}
 
 	w, now := &wire.Accounts{Accounts: []wire.AccountRow{}, Counts: a.accountCounts(c.Tenant), Caller: c.Identity}, a.node.Time()
+	if w.UpgradedAt, err = a.readUpgradeTime(c.Tenant); err != nil {
+		return nil, err
+	}
 	if !r.ActivityFrom.IsZero() || !r.ActivityTo.IsZero() {
 		if w.Activity, err = a.countActivity(ctx, c, r); err != nil {
 			return nil, err

@@ -46,13 +46,13 @@ func (r *rig) clerk(t testing.TB, name string) (c clerk, line string) {
 	}
 	id := sha256.Sum256(c.key.PublicKey().Marshal())
 	c.Client = r.client(t, "officer/"+hex.EncodeToString(id[:16]))
-	return c, name + " " + string(ssh.MarshalAuthorizedKey(c.key.PublicKey()))
+	return c, name + " account=none " + string(ssh.MarshalAuthorizedKey(c.key.PublicKey()))
 }
 
 func (r *rig) firm(t testing.TB, p wire.Policy) *firm {
 	t.Helper()
 	f := &firm{}
-	p.Managed, p.AllowReveal = true, true
+	p.Managed, p.AllowReveal, p.NoResetWait = true, true, p.ResetWaitMinutes == 0
 	for _, name := range []string{"olga", "otto", "omar"} {
 		c, line := r.clerk(t, name)
 		f.officers, p.Officers = append(f.officers, c), append(p.Officers, line)

@@ -60,7 +60,7 @@ func (a *API) readOfficers(c *call, policy account.Policy) (*wire.Officers, erro
 		}
 
 		w := &wire.Officers{
-			Approvals: roster.Approvals, WaitMinutes: int(policy.ResetWaitMinutes), SignSupportCases: true,
+			Approvals: roster.Approvals, WaitMinutes: policy.MinutesOfResetWait(), SignSupportCases: true,
 		}
 		for _, o := range roster.Operators {
 			var own *account.State
@@ -116,7 +116,7 @@ func (a *API) checkOfficerEntries(ctx context.Context, tenant string, next *acco
 		return err
 	}
 
-	if len(next.OfficerOrigins) > 0 || slices.ContainsFunc(officers, func(o machine.Operator) bool { return o.Account != "" }) {
+	if len(next.OfficerOrigins)+len(officers) > 0 {
 		if err := a.node.Sync(ctx); err != nil {
 			return err
 		}
@@ -129,8 +129,13 @@ func (a *API) checkOfficerEntries(ctx context.Context, tenant string, next *acco
 
 	listed, _ := machine.ParseOfficers(present.Officers) // they were checked when the policy was set
 	for _, o := range officers {
-		if key, is := sshpasskey.ParseKey(o.Key); is && o.Account == "" && key.RPID == next.PasskeyRPID {
-			return invalidField("officers", fmt.Sprintf("officer %s: a passkey needs account=; `strongroom account officer` prints the entry", o.Name))
+		if o.Account == "" && !slices.Contains(present.Officers, o.OfficerEntry()) {
+			return invalidField("officers", fmt.Sprintf("officer %s: name their own account, so that they can't "+
+				"approve its reset. Put account=NAME after their name, or account=none if they have none", o.Name))
+		}
+		if o.Account == machine.NoAccount && len(o.Passkeys()) > 0 {
+			return invalidField("officers", fmt.Sprintf("officer %s: a passkey needs the account that has it; "+
+				"`strongroom account officer` prints the entry", o.Name))
 		}
 
 		for _, key := range o.Passkeys() {

@@ -210,11 +210,12 @@ func TestPolicyRefusesOfficersWhoCouldNotSign(t *testing.T) {
 	f := newRig(t).deskFirm(t, wire.Policy{})
 	passkeyOfOtto := strings.TrimPrefix(f.otto.entry(t), "otto account=otto ")
 	for reason, change := range map[string]func(*wire.Policy){
-		"in passkey_origins too":    func(p *wire.Policy) { p.OfficerOrigins = []string{origin} },
-		"needs account=":            func(p *wire.Policy) { p.Officers[1] = "otto " + passkeyOfOtto },
-		"doesn't have this passkey": func(p *wire.Policy) { p.Officers[1] = "otto account=alice " + passkeyOfOtto },
-		"olga has the same account": func(p *wire.Policy) { p.Officers[1] = "otto account=Olga " + passkeyOfOtto },
-		"is there twice":            func(p *wire.Policy) { p.Officers[0] += " " + passkeyOfOtto },
+		"in passkey_origins too":      func(p *wire.Policy) { p.OfficerOrigins = []string{origin} },
+		"a passkey needs the account": func(p *wire.Policy) { p.Officers[1] = "otto account=none " + passkeyOfOtto },
+		"name their own account":      func(p *wire.Policy) { p.Officers[1] = "otto " + passkeyOfOtto },
+		"doesn't have this passkey":   func(p *wire.Policy) { p.Officers[1] = "otto account=alice " + passkeyOfOtto },
+		"olga has the same account":   func(p *wire.Policy) { p.Officers[1] = "otto account=Olga " + passkeyOfOtto },
+		"is there twice":              func(p *wire.Policy) { p.Officers[0] += " " + passkeyOfOtto },
 	} {
 		p := f.policyNow
 		p.Officers = slices.Clone(p.Officers)

@@ -35,17 +35,22 @@ func (a *API) updatePerson(ctx context.Context, c *call, state *account.State, q
 	return state, err
 }
 
-// wirePerson returns an account's person and directory state in their API form. Both are nil if the account has no
-// person id.
+// wirePerson returns an account's person and directory state in their API form. An unlinked account has no
+// person, and a directory state only while the directory has suspended it.
 func wirePerson(state *account.State) (*wire.Person, *wire.DirectoryState) {
 	p := &state.Person
-	if p.ID == "" {
+	if p.ID == "" && p.Suspension.Since == 0 {
 		return nil, nil
 	}
-	return &wire.Person{ID: p.ID, Login: p.Login, Renamed: p.Renamed}, &wire.DirectoryState{
+
+	directory := &wire.DirectoryState{
 		SuspendedAt: node.Moment(p.Suspension.Since), AlsoByHand: p.Suspension.Since != 0 && state.IsSuspendedByHand(),
 		Mails: int(p.Mails.Count), MailFailedAt: node.Moment(p.Mails.FailedAt),
 	}
+	if p.ID == "" {
+		return nil, directory
+	}
+	return &wire.Person{ID: p.ID, Login: p.Login, Renamed: p.Renamed}, directory
 }
 
 // nameToShow returns the name that an authenticator app or a passkey displays for the call's account: the person's

@@ -68,7 +68,7 @@ func TestOnlyAnEnrollerSpeaksForTheDirectory(t *testing.T) {
 	r := newRig(t)
 	f := r.firm(t, wire.Policy{})
 	left := wire.AccountSuspension{Suspended: true, Directory: true}
-	problem(t, errorOf(f.PutSuspension(t.Context(), f.name, left)), "invalid") // it has no id
+	expect(t, wire.Done)(f.PutSuspension(t.Context(), f.name, left)) // by its name, because it has no id
 	f.mustPut(t, "dora", withPerson("id-dora", "dora"))
 	problem(t, errorOf(r.client(t, "tenant/"+f.tenant+"/helpdesk/x").PutSuspension(t.Context(), "dora", left)), "forbidden")
 	expect(t, wire.Ended)(f.PutSuspension(t.Context(), "dora", wire.AccountSuspension{Suspended: true, Directory: true, Delete: true}))

@@ -178,6 +178,9 @@ func (a *API) prepareAccountReset(ctx context.Context, c *call, p account.Policy
 
 	now := a.node.Time()
 	obstacle := findObstacleToOfficers(p, state, now)
+	if r.Resume && state != nil && state.IsSuspendedByStaff(x.Credentials...) {
+		obstacle = "" // nobody else can lift it
+	}
 	if obstacle == "" {
 		obstacle = findObstacleToAct(p, state, r, x)
 	}

@@ -76,8 +76,15 @@ func (a *API) commitSuspension(ctx context.Context, c *call, cmd account.Command
 	if result.Outcome == account.StepUp {
 		return nil, detailedError{err, explainRefusedSuspension(cmd.Suspend)}
 	}
+	if result.Outcome == account.RefusedByPolicy && cmd.Suspend.Lift {
+		return nil, errSuspendedByStaff
+	}
 	return answer, err
 }
+
+var errSuspendedByStaff = detailedError{errForbidden, "an operator, an officer or the help desk has made this " +
+	"suspension, so no client can lift it. Officers can, or operators in a tenant without officers: " +
+	"use the help desk, `strongroom account resume --propose`, or `strongroom credential resume --propose`"}
 
 // explainRefusedSuspension says why a request has got the problem step-up, and what to do instead.
 func explainRefusedSuspension(suspend *account.Suspend) string {
@@ -110,7 +117,7 @@ func (a *API) putDirectorySuspension(ctx context.Context, c *call, r *wire.Accou
 
 	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{Suspend: &account.Suspend{Directory: true, Lift: !r.Suspended}})
 	if result.Outcome == account.RefusedByPolicy {
-		return nil, invalidField("directory", "is only for an account that has a person's id")
+		return nil, invalidField("directory", "needs feature level 10 for an account that has no person's id")
 	}
 	return answer, err
 }

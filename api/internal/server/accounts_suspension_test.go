@@ -89,7 +89,7 @@ func TestAStolenPhoneIsShutOutAndStopsNoRemoval(t *testing.T) {
 
 	found := wire.AccountSuspension{Credential: xia.app}
 	problem(t, errorOf(desk.PutSuspension(t.Context(), xia.name, found)), "forbidden")
-	problem(t, errorOf(xia.PutSuspension(client.WithStepUp(t.Context(), proof), xia.name, found)), "step-up")
+	problem(t, errorOf(xia.PutSuspension(client.WithStepUp(t.Context(), proof), xia.name, found)), "forbidden")
 }
 
 func TestASuspendedAccountAcceptsNoProof(t *testing.T) {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -30,12 +29,6 @@ func canSuspend(cmd *account.Command) bool {
 	return cmd.Suspend != nil || cmd.Delete != nil || cmd.ChangePassword != nil || cmd.Lose != nil
 }
 
-// shortenIdentity returns the role and name in a SPIFFE ID, such as "operator/olga".
-func shortenIdentity(identity, tenant string) string {
-	_, path, _ := strings.Cut(strings.TrimPrefix(identity, "spiffe://"), "/")
-	return strings.TrimPrefix(path, "tenant/"+tenant+"/")
-}
-
 // wireRequester converts a requester, and names help desk staff by their login. It returns nil for the zero value.
 func (a *API) wireRequester(c *call, by account.Requester) *wire.Requester {
 	if by == (account.Requester{}) {
@@ -44,5 +37,5 @@ func (a *API) wireRequester(c *call, by account.Requester) *wire.Requester {
 	if staff, _ := a.node.Account(c.Tenant, by.Staff); staff != nil { // otherwise, the account's name will do
 		by.Staff = cmp.Or(staff.Person.Login, by.Staff)
 	}
-	return &wire.Requester{Client: by.Client, Staff: by.Staff}
+	return &wire.Requester{Client: by.Client, Staff: by.Staff, IsStaff: by.IsStaff()}
 }

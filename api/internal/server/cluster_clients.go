@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -23,8 +24,8 @@ import (
 var clientOperations = []operation{
 	newOperation("GET /v1/clients", operator|auditor, "get-clients", "Read who may use the API", "", (*API).getClients),
 	newOperation("POST /v1/clients", operator, "admit-client", "Propose to admit a client", `
-Its key identifies it. The client signs its own certificate, and renews its key every few days until the expiry date that you
-give, or until it is suspended. To admit several clients of a tenant, and set its policy and its webhook with the same
+Its key identifies it. The client signs its own certificate, and renews its key every few days until it is suspended, or
+until the expiry date that you give. To admit several clients of a tenant, and set its policy and its webhook with the same
 proposal, give setup.`, (*API).admitClient).withStatusCreated(),
 	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Replace this client's key",
 		`
@@ -45,9 +46,9 @@ extend many clients with one proposal, give extend.`,
 
 const renewClientOperation = "renew-client"
 
-// The default and the maximum length of an admission that has an end date.
+// The default length of an auditor's admission, and the maximum length of one that has an end date.
 const (
-	clientLifetime    = 365 * 24 * time.Hour
+	auditorLifetime   = 365 * 24 * time.Hour
 	maxClientLifetime = 3 * 366 * 24 * time.Hour
 )
 
@@ -90,7 +91,7 @@ func (a *API) parseClientRequest(r *wire.ClientRequest) (*machine.AdmitClient, e
 	if err != nil || caller.Role == node.Operator || caller.Role == node.Peer {
 		return nil, invalidField("name", node.NameRule+"; so must the tenant, which is required for every role but auditor")
 	}
-	until, err := a.parseAdmissionEnd(r.LifetimeSeconds, r.UntilSuspended)
+	until, err := a.parseAdmissionEnd(identity, r.LifetimeSeconds, r.UntilSuspended)
 	if err != nil {
 		return nil, err
 	}
@@ -110,21 +111,25 @@ func (a *API) parseClientRequest(r *wire.ClientRequest) (*machine.AdmitClient, e
 	}, nil
 }
 
-// parseAdmissionEnd returns the end of an admission that begins now.
-func (a *API) parseAdmissionEnd(seconds int64, untilSuspended bool) (account.Time, error) {
+// parseAdmissionEnd returns the end of a client's admission that begins now. By default, a tenant's client has none,
+// because sign-ins depend on it.
+func (a *API) parseAdmissionEnd(identity string, seconds int64, untilSuspended bool) (account.Time, error) {
 	if untilSuspended && seconds != 0 {
 		return 0, invalidField("until_suspended", "must not be given with lifetime_seconds")
 	}
-	if untilSuspended {
+	if untilSuspended || (seconds == 0 && !isAuditor(identity)) {
 		return machine.NoAdmissionEnd, nil
 	}
 
-	life := cmp.Or(time.Duration(seconds)*time.Second, clientLifetime)
+	life := cmp.Or(time.Duration(seconds)*time.Second, auditorLifetime)
 	if life < time.Minute || life > maxClientLifetime {
 		return 0, invalidField("lifetime_seconds", fmt.Sprintf("must be from 60 to %d", maxClientLifetime/time.Second))
 	}
 	return account.Time(a.node.Now().Add(life).Truncate(time.Second).UnixMilli()), nil
 }
+
+// isAuditor takes the SPIFFE ID of a client. All other clients belong to a tenant.
+func isAuditor(identity string) bool { return !strings.Contains(identity, "/tenant/") }
 
 // parseKeyLifetime returns the lifetime of a client's keys, or 0 if the request chooses none.
 func parseKeyLifetime(seconds int64) (account.Time, error) {
@@ -169,7 +174,8 @@ func wireClient(s machine.State, c *machine.Client, now account.Time) (wire.Clie
 	return wire.Client{
 		Identity: c.Identity, Key: fmt.Sprintf("%x", c.Key), EndsAt: node.Moment(c.Ends), RenewUntil: node.Moment(c.RenewUntil),
 		Suspended: c.Suspended, Replaced: c.Replaced, State: string(state), InUse: c.InUse(),
-		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000), NamesOf: c.NamesOf, NoNameSearch: c.NoNameSearch,
+		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000), NamesOf: c.NamesOf,
+		NoNameSearch:   isAuditor(c.Identity) && len(c.NamesOf) == 0,
 		UntilSuspended: c.RenewUntil == machine.NoAdmissionEnd,
 	}, err
 }
@@ -266,10 +272,6 @@ func (a *API) admissionEndsByClient(ctx context.Context) (map[string]account.Tim
 }
 
 func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reopen bool) (*wire.Proposal, error) {
-	until, err := a.parseAdmissionEnd(r.LifetimeSeconds, r.UntilSuspended)
-	if err != nil {
-		return nil, err
-	}
 	life, err := parseKeyLifetime(r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
@@ -285,6 +287,10 @@ func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reo
 		end, known := ends[identity]
 		if !known || slices.Index(r.Clients, identity) != i {
 			return nil, invalidField(fmt.Sprintf("extend.clients[%d]", i), "must be the SPIFFE ID of a client, and be given once")
+		}
+		until, err := a.parseAdmissionEnd(identity, r.LifetimeSeconds, r.UntilSuspended)
+		if err != nil {
+			return nil, err
 		}
 		if !reopen || r.LifetimeSeconds != 0 || r.UntilSuspended || end <= a.node.Time() {
 			end = max(end, until)

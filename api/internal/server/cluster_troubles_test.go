@@ -91,7 +91,7 @@ func TestTroublesOfAClientLastUntilItIsSuspended(t *testing.T) {
 		return nil
 	})
 	check("clients-refused")
-	web := wire.ClientRequest{PublicKey: public, Role: "frontend", Tenant: "acme", Name: "web"}
+	web := wire.ClientRequest{PublicKey: public, Role: "frontend", Tenant: "acme", Name: "web", LifetimeSeconds: 365 * 24 * 3600}
 	if _, err := r.client(t, "operator/test").AdmitClient(t.Context(), web); err != nil {
 		t.Fatal(err)
 	}

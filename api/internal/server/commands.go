@@ -40,7 +40,7 @@ func (a *API) fillAndSubmitCommand(
 	cmd.HasStepUpSecret, cmd.Permit, cmd.ProofMAC = x.HasStepUpSecret, x.Permit, x.ProofMAC
 	cmd.Rules = x.Rules
 	if canSuspend(&cmd) {
-		cmd.Claims.Requester = account.Requester{Client: shortenIdentity(c.Identity, c.Tenant), Staff: c.onBehalfOf}
+		cmd.Claims.Requester = account.Requester{Client: account.ShortenIdentity(c.Identity, c.Tenant), Staff: c.onBehalfOf}
 	}
 
 	result, position, err := propose(ctx, &cmd)

@@ -33,9 +33,14 @@ func (a *API) trustBrowser(ctx context.Context, c *call, signIn string, r *wire.
 		return nil, err
 	}
 
+	verifier, err := a.nameTrustingVerifier(c)
+	if err != nil {
+		return nil, err
+	}
+
 	c.extendIdempotencyKey("browser")
 	answer, err := a.commitNewCredential(ctx, c, account.Command{TrustBrowser: &account.TrustBrowser{
-		Browser: account.Browser{ID: id, Digest: digest, Name: r.Name}, SignIn: signIn, MACs: 1,
+		Browser: account.Browser{ID: id, Digest: digest, Name: r.Name, Verifier: verifier}, SignIn: signIn, MACs: 1,
 	}})
 	if err != nil {
 		return nil, err
@@ -212,8 +217,12 @@ func (a *API) checkBrowserToken(
 			signer.Public())
 	}
 	t, _ := parseBrowserToken([]byte(token.Reveal()))
+	isRefused, err := a.isBrowserRefusedToCaller(c, t.id)
+	if err != nil {
+		return nil, err
+	}
 	message := sha256.Sum256(account.BrowserTokenMessage(c.Tenant, c.Account, digest, t.id, t.n))
 	return &account.CheckBrowser{
-		ID: t.id, N: t.n, Digest: digest, Genuine: ecdsa.VerifyASN1(key, message[:], t.signature), MACs: 1, Session: c.session,
+		ID: t.id, N: t.n, Digest: digest, Genuine: !isRefused && ecdsa.VerifyASN1(key, message[:], t.signature), MACs: 1, Session: c.session,
 	}, nil
 }

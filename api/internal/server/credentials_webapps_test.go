@@ -104,7 +104,8 @@ func TestWebAppOfAnOfficerResetsNoPassword(t *testing.T) {
 	r, wait := newPatientRig(t)
 	for officer, isRefused := range map[string]bool{"alice": true, "otto": false} {
 		o := r.owner(t, wire.Policy{
-			Managed: true, Officers: []string{officer + " " + string(ssh.MarshalAuthorizedKey(officersKey))}, OfficerApprovals: 1,
+			Managed: true, Officers: []string{officer + " account=none " + string(ssh.MarshalAuthorizedKey(officersKey))}, OfficerApprovals: 1,
+			NoResetWait:   true,
 			AllowWebReset: true, WebResetDays: 1, OpenEnrolment: true,
 		})
 		key, app := newDevice(t)

@@ -140,7 +140,7 @@ func (a *API) getLogEntries(ctx context.Context, c *call, r *wire.LogQuery) (*wi
 	}
 
 	if q.Name != "" {
-		if err := a.checkMaySearchByName(ctx, c); err != nil {
+		if err := a.checkMaySearchByName(ctx, c, q.Tenant); err != nil {
 			return nil, err
 		}
 	}

@@ -21,8 +21,8 @@ import (
 var errNoNamesGrant = detailedError{errForbidden, "only an auditor gets names, and only by a grant: operators admit its key " +
 	"with `strongroom client admit --role auditor --names-of TENANT`"}
 
-var errNoNameSearch = detailedError{errForbidden, "this auditor's admission withholds the search by name: search by " +
-	"pseudonym, or have operators admit its key again without --no-name-search"}
+var errNoNameSearch = detailedError{errForbidden, "this auditor doesn't get the names of this tenant: search by " +
+	"pseudonym, or have operators admit its key again with --names-of"}
 
 // namesBatchesPerPage is how many batches of up to 2,000 account names an auditor gets in one page. Each page costs a
 // log entry and a wait for a checkpoint.
@@ -91,14 +91,15 @@ func (a *API) readNamesGrant(ctx context.Context, c *call) ([]string, error) {
 	return client.NamesOf, err
 }
 
-// checkMaySearchByName refuses an auditor whose admission withholds the search by name, whether or not the name exists.
-func (a *API) checkMaySearchByName(ctx context.Context, c *call) error {
+// checkMaySearchByName refuses an auditor that doesn't get a tenant's names, whether or not the name exists.
+// Otherwise, it could find the pseudonym of any name that it can guess.
+func (a *API) checkMaySearchByName(ctx context.Context, c *call, tenant string) error {
 	if c.Role != node.Auditor {
 		return nil
 	}
 
 	client, err := a.readAdmission(ctx, c)
-	if err == nil && client.NoNameSearch {
+	if err == nil && !slices.Contains(client.NamesOf, tenant) {
 		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).operation.pattern)
 		return errNoNameSearch
 	}

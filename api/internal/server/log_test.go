@@ -89,7 +89,7 @@ func TestARangeOfTheLogIsExported(t *testing.T) {
 func TestASearchFindsWhatHasAllValues(t *testing.T) {
 	r := newRig(t)
 	_, tenant, entry := r.logged(t, "k1")
-	auditor := r.client(t, "auditor/ada")
+	auditor := r.client(t, "operator/test")
 	index := strconv.FormatInt(entry, 10)
 	hour := func(n int) string { return time.Now().Add(time.Duration(n) * time.Hour).UTC().Format(time.RFC3339) }
 	request := audit.RequestID("spiffe://test/x", "k1")
@@ -140,7 +140,7 @@ func TestASearchFindsWhatHasAllValues(t *testing.T) {
 func TestAnEntryIsProved(t *testing.T) {
 	r := newRig(t)
 	c, _, entry := r.logged(t, "k2")
-	auditor := r.client(t, "auditor/ada")
+	auditor := r.client(t, "operator/test")
 	text, err := r.LogEntries(t.Context(), entry, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -311,7 +311,7 @@ func TestRequestsForWhatDoesNotExistShareAnEntry(t *testing.T) {
 	c, tenant := r.tenant(t, wire.Policy{})
 	entries := func() (list []*audit.Entry) {
 		t.Helper()
-		page, err := r.client(t, "auditor/ada").GetLogEntries(t.Context(), wire.LogQuery{
+		page, err := r.client(t, "operator/test").GetLogEntries(t.Context(), wire.LogQuery{
 			Actor: "spiffe://test/tenant/" + tenant + "/frontend/web", Order: "oldest",
 		})
 		if err != nil {

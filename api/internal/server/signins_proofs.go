@@ -10,6 +10,9 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
+// errDeviceByVerifier keeps a machine that sees typed codes from turning one into a factor of its own.
+var errDeviceByVerifier = detailedError{errForbidden, "trust.device adds a factor, so it needs the role frontend"}
+
 // finishSignIn checks a proof, such as a code, for a sign-in. A correct proof completes the sign-in, so codes that went
 // to other phones or devices stop working. If the request asks to trust a new device, that happens in the same step, or
 // not at all.
@@ -17,6 +20,11 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 	enter, device, err := a.parseSignInProof(r)
 	if err != nil {
 		return nil, err
+	}
+
+	if device != nil && rolesOf[c.Role]&enroller == 0 {
+		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).route())
+		return nil, errDeviceByVerifier
 	}
 
 	proof := &attempt.SignIn{Enter: enter, Credential: r.Credential}

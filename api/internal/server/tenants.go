@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -75,6 +76,13 @@ func (a *API) getTenant(ctx context.Context, c *call, _ *none) (*wire.Tenant, er
 	return t, nil
 }
 
+// readUpgradeTime is machine.State.UpgradeTime for the API.
+func (a *API) readUpgradeTime(tenant string) (time.Time, error) {
+	now := a.node.Time()
+	at, err := node.View(a.node, func(s machine.State) (account.Time, error) { return s.UpgradeTime(tenant, now) })
+	return node.Moment(at), err
+}
+
 func (a *API) putPolicy(ctx context.Context, c *call, r *wire.Policy) (*wire.Proposal, error) {
 	policy, err := a.parsePolicyRequest(ctx, c.pathValue("tenant"), r)
 	if err != nil {
@@ -93,7 +101,7 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 	if account.Time(policy.EnrolUntil) > a.node.Time()+account.MaxWaiver {
 		return nil, invalidField("enrol_until", "must be at most 90 days ahead")
 	}
-	if policy.NeedsLevelPermits() {
+	if machine.NeedsNewestLevel(policy) {
 		if err := a.node.NeedLevel(ctx, account.LevelPermits); err != nil {
 			return nil, err
 		}
@@ -285,6 +293,7 @@ func copyPolicy(w *wire.Policy, p *account.Policy, out bool) {
 	copyField(&w.CodeDomain, &p.CodeDomain, out)
 	copyField(&w.ExcludedClasses, &p.Excluded, out)
 	copyField(&w.Managed, &p.Managed, out)
+	copyField(&w.NoResetWait, &p.NoResetWait, out)
 	copyField(&w.SignedStepUps, &p.SignedStepUps, out)
 	copyField(&w.EnforceStepUps, &p.EnforceStepUps, out)
 	copyField(&w.OfficerOrigins, &p.OfficerOrigins, out)

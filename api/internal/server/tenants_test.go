@@ -46,6 +46,7 @@ func TestEveryFieldOfAPolicyComesBack(t *testing.T) {
 	}
 	want.RecoveryWaitDays, want.RecoveryFloorDays = 20, 6
 	want.OfficerApprovals = 1
+	want.NoResetWait = false        // it excludes reset_wait_minutes
 	want.CaseSensitiveNames = false // it excludes fold_names, and has a test of its own
 	_, name := r.tenant(t, wire.Policy{})
 	operator := r.client(t, "operator/test")

@@ -7,7 +7,7 @@ import { sha256, verifyReceipt } from "./receipt.js";
 import { bareSignInID } from "./signin.js";
 
 export interface PasskeyOptions extends Options {
-  /** Your tenant, which must have a relying party in its policy. With it, a sign-in counts only with a receipt. Without it, you trust the node that answers. */
+  /** Your tenant, which must have a relying party in its policy. A passkey counts only with a receipt. With a tenant, so do codes. */
   tenant?: string;
   /** The path of a file from `strongroom audit policy`, read at each check. Default: the keys that more than half of `nodes` report. */
   logPolicy?: string;
@@ -18,6 +18,8 @@ export interface Attempt {
   account: string;
   signIn: string;
   challenge?: string;
+  /** TENANT/ACCOUNT in the challenge, if only one node has named them. A passkey counts only if a majority confirms them. */
+  unconfirmed?: string;
 }
 
 /** A node has lied, or its answer can't be proven now. Don't let the person in, and don't tell them that they were wrong: begin again. */
@@ -69,14 +71,18 @@ export class Passkeys {
     if (offer.get.challenge !== challenge || (offer.create ?? offer.get).challenge !== challenge) {
       throw new UnprovenError(`the node's passkey challenge doesn't belong to this sign-in in the tenant ${tenant || offer.tenant}`);
     }
-    return { data, attempt: { account, signIn, challenge } };
+    const unconfirmed = tenant ? {} : { unconfirmed: `${offer.tenant}/${offer.account}` };
+    return { data, attempt: { account, signIn, challenge, ...unconfirmed } };
   }
 
-  /** Sends a proof. Send codes through it too. With a tenant, a permit and the outcomes accepted and done have a checked receipt. */
-  async verify({ account, signIn, challenge = "" }: Attempt, proof: Schemas["Verification"]): Promise<{ data?: Schemas["Answer"]; error?: Schemas["Problem"] }> {
-    const { tenant } = this.options, body = { ...proof, sign_in: signIn, receipt: proof.receipt || !!tenant };
+  /** Sends a proof. Send codes through it too. With a tenant or a passkey, a permit and the outcomes accepted and done have a checked receipt. */
+  async verify({ account, signIn, challenge = "", unconfirmed }: Attempt, proof: Schemas["Verification"]): Promise<{ data?: Schemas["Answer"]; error?: Schemas["Problem"] }> {
+    if (proof.passkey && unconfirmed) await this.#confirmNames(account, signIn, unconfirmed);
+
+    const { tenant } = this.options, needsReceipt = !!tenant || !!proof.passkey;
+    const body = { ...proof, sign_in: signIn, receipt: proof.receipt || needsReceipt };
     const { data, error } = await this.client.POST("/v1/accounts/{account}/verifications", { params: { path: { account } }, body });
-    if (error || !tenant) return { data, error };
+    if (error || !needsReceipt) return { data, error };
     const claimsSuccess = data.outcome === "accepted" || data.outcome === "done" || "permit" in data;
     if (!claimsSuccess) return { data };
 
@@ -87,11 +93,23 @@ export class Passkeys {
       return open(0);
     }).catch((cause) => Promise.reject(new UnprovenError(cause.message, { cause })));
     const said = Object.fromEntries(`${entry.detail}`.split(", ").map((part) => part.split(" ")));
-    if (entry.outcome !== "accepted" || entry.tenant !== tenant || entry.subject !== bareSignInID(signIn) || (said.method === "passkey") !== !!proof.passkey ||
+    if (entry.outcome !== "accepted" || (tenant && entry.tenant !== tenant) || entry.subject !== bareSignInID(signIn) || (said.method === "passkey") !== !!proof.passkey ||
       said.challenge !== sha256(Buffer.from(challenge, "base64url")).toString("hex")) {
       throw new UnprovenError(`entry ${entry.index} of the log doesn't say that this proof finished this sign-in`);
     }
     return { data: { ...data, method: said.method, assurance: said.assurance ?? "password", credential: proof.passkey ? `${entry.key}` : data.credential } };
+  }
+
+  // confirmNames checks that a majority of the nodes has these names in the sign-in's challenge. Otherwise, a node could
+  // choose whose passkey signs.
+  async #confirmNames(account: string, signIn: string, names: string): Promise<void> {
+    const pick = (text: string) => {
+      const { passkey } = JSON.parse(text);
+      return `${passkey.tenant}/${passkey.account}`;
+    };
+    if ((await this.#agreed(account, `/sign-ins/${encodeURIComponent(bareSignInID(signIn))}`, pick)) !== names) {
+      throw new UnprovenError("the node's passkey challenge is that of another account or tenant");
+    }
   }
 
   // checkImmediateSignIn checks a node's claim that the password or a remembered browser is enough. No receipt confirms

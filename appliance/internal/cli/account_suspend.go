@@ -17,7 +17,7 @@ func newAccountSuspensionCommands(o *connection) []*cobra.Command {
 	resume := o.newResumeCommand(&cobra.Command{
 		Use:     "resume [ACCOUNT...]",
 		Short:   "Resume a suspended account",
-		Long:    "An enroller does it at once, which also cancels the pending deletion of a managed account.",
+		Long:    "An enroller does it at once, which also cancels the pending deletion of a managed account.\n" + staffHelp,
 		Example: "  strongroom account resume alice",
 	}, rowsFromAccountArgs, suspendOrResumeRows(&lifted, false))
 	resume.Flags().BoolVar(&lifted.Directory, "directory", false, "Lift the suspension that strongroom connect "+
@@ -62,11 +62,13 @@ func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 		o.newResumeCommand(&cobra.Command{
 			Use:     "resume [ACCOUNT] [CREDENTIAL...]",
 			Short:   "Resume a suspended credential",
-			Long:    "An enroller does it at once, with another factor of the owner in --step-up.",
+			Long:    "An enroller does it at once, with another factor of the owner in --step-up.\n" + staffHelp,
 			Example: "  strongroom credential resume alice x9d3hf6kq2wv7ran",
 		}, rowOf, suspendOrResumeRows(&wire.AccountSuspension{}, true)),
 	}
 }
+
+const staffHelp = "A suspension by an operator, an officer or the help desk needs --propose."
 
 // proposeHelp describes --propose, for the acts that operators approve in a tenant without officers.
 const proposeHelp = `

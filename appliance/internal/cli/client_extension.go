@@ -35,7 +35,7 @@ func newClientReopenCommand(o *connection) *cobra.Command {
 	e := &extendCommand{connection: o, reopen: true, isDue: func(c wire.Client) bool { return machine.ClientState(c.State).Expired() }}
 	return e.addExtendFlags(&cobra.Command{
 		Use: "reopen [CLIENT...]", Short: "Propose to readmit suspended or expired clients",
-		Long: `Their current keys work again. An expired admission is extended by a year. One proposal takes up to 100 clients.
+		Long: `Their current keys work again. An expired admission is extended. One proposal takes up to 100 clients.
 
 If a key may have been stolen, admit the client with a new key instead.`,
 		Example: `  strongroom client reopen spiffe://strongroom.example/tenant/acme/frontend/web-1
@@ -52,7 +52,7 @@ func newClientExtendCommand(o *connection) *cobra.Command {
 		Long: `The clients keep their keys, and expired ones work again. Suspended clients stay suspended. One proposal takes up to 100
 clients.`,
 		Example: `  strongroom client extend --ending
-  strongroom client extend spiffe://strongroom.example/tenant/acme/frontend/web-1 --until-suspended
+  strongroom client extend spiffe://strongroom.example/tenant/acme/frontend/web-1
   strongroom client extend spiffe://strongroom.example/auditor/jo --key-lifetime 100d`,
 	}, "ending", "All clients in use and not suspended whose admission has ended, or ends within 30 days")
 }
@@ -61,7 +61,7 @@ func (e *extendCommand) addExtendFlags(c *cobra.Command, all, which string) *cob
 	f := c.Flags()
 	f.BoolVar(&e.all, all, false, which)
 	f.StringVar(&e.file, "file", "", "File with the SPIFFE ID of a client on each line; # begins a comment")
-	f.Var(newDurationFlag(&e.lifetime, 0), "lifetime", "How long from now the clients may renew their keys (default 8760h)")
+	f.Var(newDurationFlag(&e.lifetime, 0), "lifetime", lifetimeHelp)
 	f.Var(newDurationFlag(&e.keyLifetime, 0), "key-lifetime", "Lifetime of each key, 2d to 366d (default: as before)")
 	addUntilSuspendedFlag(c, &e.untilSuspended)
 	c.PreRunE = func(c *cobra.Command, args []string) error {

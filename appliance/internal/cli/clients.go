@@ -109,8 +109,9 @@ on this machine, and writes cert.pem, authority.pem and key.pem, which only its 
 If the command is interrupted, run it again.
 
 A key expires after seven days, or after --key-lifetime: have the client run strongroom client renew every day.
-The admission expires after a year, or after --lifetime. For a service that should keep running, give --until-suspended.`,
-		Example: `  strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub --until-suspended
+The admission lasts until the client is suspended, or for --lifetime. An auditor's lasts a year, unless it has
+--until-suspended.`,
+		Example: `  strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub
   strongroom client admit --role auditor --name jo --lifetime 720h --out jo
   strongroom client admit --role auditor --name quarterly --key-lifetime 100d --public-key quarterly.pub`,
 		PreRunE: func(c *cobra.Command, _ []string) error {
@@ -142,9 +143,6 @@ The admission expires after a year, or after --lifetime. For a service that shou
 				}
 			}
 			r.LifetimeSeconds, r.KeyLifetimeSeconds = int64(lifetime/time.Second), int64(keyLifetime/time.Second)
-			if r.UntilSuspended {
-				r.LifetimeSeconds = 0
-			}
 			cluster, err := q.GetCluster(q.ctx)
 			if err != nil {
 				return nil, err
@@ -182,7 +180,7 @@ The admission expires after a year, or after --lifetime. For a service that shou
 	o.addNewTenantFlag(c)
 	c.Flags().StringVar(&out, "out", "", "Folder for a new key and the certificates")
 	c.Flags().StringVar(&public, "public-key", "", "File with the client's public key (PKIX, PEM or DER)")
-	c.Flags().Var(newDurationFlag(&lifetime, 365*24*time.Hour), "lifetime", "How long the client may renew its key")
+	c.Flags().Var(newDurationFlag(&lifetime, 0), "lifetime", lifetimeHelp)
 	c.Flags().Var(newDurationFlag(&keyLifetime, 0), "key-lifetime", "Lifetime of each key, 2d to 366d (default 7d)")
 	addUntilSuspendedFlag(c, &r.UntilSuspended)
 	for _, name := range []string{"role", "name"} {
@@ -232,9 +230,11 @@ func isAdmissionUnfinished(q request, identity string, public []byte) (bool, err
 	}), nil
 }
 
+const lifetimeHelp = "How long from now a client may renew its key (default: no limit, or 8760h for an auditor)"
+
 // addUntilSuspendedFlag adds the alternative to a command's --lifetime.
 func addUntilSuspendedFlag(c *cobra.Command, value *bool) {
-	c.Flags().BoolVar(value, "until-suspended", false, "Admit with no expiry date; the key still has to be renewed")
+	c.Flags().BoolVar(value, "until-suspended", false, "Give an auditor no expiry date either; its key still has to be renewed")
 }
 
 // checkAdmissionFlags refuses an admission that both has an end date and has none.

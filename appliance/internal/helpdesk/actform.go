@@ -45,7 +45,7 @@ func (d *Desk) prepareActForm(v visit, account string) (*actForm, error) {
 	if !c.isOffered(a) {
 		return nil, refusal{http.StatusConflict, "That no longer applies to this account. Open the person's page again."}
 	}
-	form := &actForm{caseFile: c, Act: a, Proposes: a.proposes != nil && c.ObstacleToOfficers() == ""}
+	form := &actForm{caseFile: c, Act: a, Proposes: c.canPropose(a)}
 	if form.HandsOver = form.Proposes && hasHandover(a.proposes); form.HandsOver && d.Mail != nil {
 		form.Address = c.mailAddress()
 	}

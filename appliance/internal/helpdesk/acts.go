@@ -173,8 +173,18 @@ func (c caseFile) ObstacleToOfficers() string {
 	return ""
 }
 
+// canPropose reports whether officers can decide an act. Nobody else can lift a suspension by staff, so they can always do that.
+func (c caseFile) canPropose(a act) bool {
+	if a.proposes == nil {
+		return false
+	}
+	isOnlyWayBack := a.proposes.Resume && c.policy.Officers != nil && c.Account.HasSuspensionByStaff()
+	return isOnlyWayBack || c.ObstacleToOfficers() == ""
+}
+
 func (c caseFile) isOffered(a act) bool {
-	return c.Account != nil && (a.Suspends || c.ObstacleToOfficers() == "") && (a.appliesTo == nil || a.appliesTo(c.situation)) &&
+	return c.Account != nil && (a.Suspends || c.ObstacleToOfficers() == "" || c.canPropose(a)) &&
+		(a.appliesTo == nil || a.appliesTo(c.situation)) &&
 		(a.lists == nil || slices.ContainsFunc(c.Account.Credentials, a.lists))
 }
 

@@ -96,10 +96,14 @@ func diagnoseDirectory(s subject) (findings []finding) {
 
 func diagnoseSuspension(a *wire.Account) (findings []finding) {
 	if !a.ErasedAt.IsZero() {
-		return []finding{{
+		deletion := finding{
 			Text: "The account was deleted, and is erased on " + formatTime(a.ErasedAt) + ".", KeepsOut: true,
 			Advice: "Until then, whoever has deleted it can take that back.",
-		}}
+		}
+		if a.SuspendedBy != nil && a.SuspendedBy.IsStaff {
+			deletion.Advice, deletion.Cures = "Until then, lifting its suspension takes that back.", []actName{actResumeAccount}
+		}
+		return []finding{deletion}
 	}
 	byDirectory := a.Directory != nil && !a.Directory.SuspendedAt.IsZero()
 	if byDirectory {

@@ -149,6 +149,7 @@ func (d *Delivery) checkResets(ctx context.Context, reset Reset) (resets []wire.
 			}
 		}
 		switch {
+		case reset.Resume && a.HasSuspensionByStaff():
 		case !a.ErasedAt.IsZero():
 			return bulk.RowError("the account was deleted: an enroller has to resume it first")
 		case a.ManagedFrom.IsZero():

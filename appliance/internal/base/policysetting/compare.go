@@ -55,6 +55,9 @@ func CompareParts(old, next Effective) (found []Weakening) {
 		if strings.Contains(key, ".") || key == "officers" { // these depend on other settings
 			v = unclear
 		}
+		if setting.hasFormerNumber() && (old[key] == "" || next[key] == "") { // it depends on the feature level
+			v = unclear
+		}
 		if v != notWeaker {
 			found = append(found, Weakening{key, old[key], next[key], v == unclear, setting})
 		}

@@ -24,6 +24,9 @@ type Setting struct {
 	Weaker Direction
 	// Default is the number that applies while the setting is absent. An absent switch is off, and a list is empty.
 	Default int
+	// FormerDefault is what an absent setting means below LevelOfSafeDefaults: a number, or Off. It is empty if the
+	// default is the same at all levels.
+	FormerDefault string
 	// IsWeakerIfAbsent is true if an absent number also allows something that no number does.
 	IsWeakerIfAbsent bool
 	// IsAllIfAbsent is true if an absent list stands for all items.
@@ -38,6 +41,12 @@ type Setting struct {
 
 	Access Access
 }
+
+// LevelOfSafeDefaults is the feature level that has replaced each FormerDefault.
+const LevelOfSafeDefaults = 10
+
+// Off is the FormerDefault of a switch that is always on from LevelOfSafeDefaults.
+const Off = "off"
 
 // Direction says which change makes a setting weaker.
 type Direction int

@@ -29,11 +29,11 @@ var tenantSettings = []Setting{
 	},
 	// These two can't be turned off any more, but a log can be from before that.
 	{
-		Name: "signed_step_ups", Weaker: IfOff,
+		Name: "signed_step_ups", Weaker: IfOff, FormerDefault: Off,
 		Risk: "any client can use a person's recent sign-in to add a factor to their account",
 	},
 	{
-		Name: "enforce_step_ups", Weaker: IfOff,
+		Name: "enforce_step_ups", Weaker: IfOff, FormerDefault: Off,
 		Risk: "unless each front-end prevents it, a stolen session can remove or resume factors and add app passwords",
 	},
 
@@ -156,8 +156,12 @@ var tenantSettings = []Setting{
 		Risk: "fewer officers must approve a reset. With 1, any one officer can take over any account",
 	},
 	{
-		Name: "reset_wait_minutes", Weaker: IfLower, Access: OpensNothing,
-		Risk: "an owner has less time to stop a reset that they didn't ask for. By default, they have none",
+		Name: "reset_wait_minutes", Weaker: IfLower, Default: 15, FormerDefault: "0", Access: OpensNothing,
+		Risk: "an owner has less time to stop a reset that they didn't ask for",
+	},
+	{
+		Name: "no_reset_wait", Weaker: IfOn, Access: OpensNothing,
+		Risk: "an owner has no time to stop a reset that they didn't ask for",
 	},
 
 	// The log

@@ -77,7 +77,7 @@ func TestDefaultsAreThoseOfTheCluster(t *testing.T) {
 		"sends_per_account": account.DefaultSendsPerAccount, "send_cooldown_seconds": account.DefaultSendCooldown,
 		"recovery_wait_days": account.DefaultRecoveryWait, "recovery_floor_days": account.DefaultRecoveryFloor,
 		"recovery_pause_days": account.DefaultRecoveryPause, "removal_days": account.DefaultRemovalDays,
-		"officer_approvals": account.DefaultOfficerApprovals,
+		"officer_approvals": account.DefaultOfficerApprovals, "reset_wait_minutes": account.DefaultResetWaitMinutes,
 	}
 	for _, setting := range policysetting.ListTenantSettings() {
 		if setting.Default != want[setting.Name] && setting.Name != "rules.remember_days" {

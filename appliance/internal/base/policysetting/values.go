@@ -77,6 +77,28 @@ func (v Values) Resolve() Effective {
 	return e
 }
 
+// ResolveBelowSafeDefaults is Resolve for a policy that is in force below LevelOfSafeDefaults. It adds each number
+// whose FormerDefault applies. Only managed tenants have such a number.
+func (v Values) ResolveBelowSafeDefaults() Effective {
+	e := v.Resolve()
+	for _, s := range tenantSettings {
+		if s.hasFormerNumber() && e[s.Name] == "" && e["managed"] != "" {
+			e[s.Name] = s.FormerDefault
+		}
+	}
+	return e
+}
+
+func (s Setting) hasFormerNumber() bool { return s.FormerDefault != "" && s.FormerDefault != Off }
+
+// IsOfSafeDefaults reports whether a whole policy was set at LevelOfSafeDefaults or later. Only those name SecondFactor.
+func (v Values) IsOfSafeDefaults() bool { return v[SecondFactor] != "" && v[SecondFactor] != Absent }
+
+// EndsWithSafeDefaults reports whether the weakening has led to a FormerDefault, and so ends at LevelOfSafeDefaults.
+func (w Weakening) EndsWithSafeDefaults() bool {
+	return w.FormerDefault == Off || (w.hasFormerNumber() && cmp.Or(w.After, w.FormerDefault) == w.FormerDefault)
+}
+
 // splitPlatforms gives each listed platform a minimum version, which is 0 if any will do.
 func (e Effective) splitPlatforms() {
 	var platforms []struct {

@@ -40,7 +40,7 @@ func newOfficer(t testing.TB, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return name + " " + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
+	return name + " account=none " + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
 }
 
 func listSamples(t testing.TB, now time.Time) map[string]sample {
