@@ -173,7 +173,7 @@ func TestJobAcceptsHonestExports(t *testing.T) {
 
 func TestJobRefusesExportsThatLeaveSomethingOut(t *testing.T) {
 	t.Parallel()
-	const gapAfterSince = "This copy begins after the earlier checkpoint, which ends with entry 299"
+	const gapAfterSince = "This copy begins after the earlier one, which ends with entry 299"
 	tomorrow := time.Now().UTC().AddDate(0, 0, 1).Format(time.DateOnly)
 	j := newAuditJob(t)
 	j.runHonestly(300)

@@ -64,11 +64,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitUsage
 	}
 	say("%v", err)
-	if export.Refused(err) {
+	switch {
+	case export.Refused(err):
 		return exitRefused
-	}
-	if errors.Is(err, auditreport.ErrIncomplete) || errors.Is(err, export.ErrIncomplete) {
-		return auditreport.ExitIncomplete
+	case errors.Is(err, export.ErrIncomplete):
+		return export.ExitIncomplete
+	case errors.Is(err, export.ErrNotChecked):
+		return export.ExitNotChecked
 	}
 	return exitFailure
 }
@@ -94,7 +96,7 @@ func newRootCommand(stdout io.Writer, say func(string, ...any)) *cobra.Command {
 		Long: `Verifies exports of Strongroom's audit log, and receipts. It needs no network. The policy file has the keys
 that you trust, and how many of them have to sign. Get the keys from the owners of the nodes, and keep the file yourself.
 
-Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
+Exit code 3: the export is incomplete. Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 		Args:              cobra.NoArgs,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
@@ -117,7 +119,7 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 	verify := &cobra.Command{
 		Use:   "verify FOLDER|FILE.tar --policy FILE",
 		Short: export.VerifySummary,
-		Long:  export.VerifyHelp + export.VerifyPeriodHelp,
+		Long:  export.VerifyHelp,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			v.Path, v.Policy, v.JSON = args[0], *policy, *output == "json"
@@ -125,7 +127,7 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 		},
 	}
 	v.DefineOptions(verify.Flags().StringVar)
-	verify.Flags().BoolVar(&v.RequireComplete, "require-complete", false, export.RequireCompleteHelp)
+	verify.Flags().Bool("require-complete", false, export.RequireCompleteHelp)
 	verify.PreRunE = func(*cobra.Command, []string) error { return v.CheckFlags() }
 	receipt := &cobra.Command{
 		Use:   "receipt FILE --policy FILE",
@@ -138,7 +140,7 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 	r := &auditreport.Command{Say: say}
 	report := &cobra.Command{
 		Use: auditreport.Usage, Short: auditreport.Summary, Long: auditreport.Help,
-		Example: "  strongroom-verify report q1.tar --policy strongroom.policy --names q1.names --out q1.html",
+		Example: "  strongroom-verify report q1.tar --policy strongroom.policy --names q1.names --from 2026-01-01 --to 2026-03-31 --out q1.html",
 	}
 	r.DefineOptions(report.Flags().StringVar)
 	report.Flags().Var(r.DescribeNamesFlag())

@@ -24,28 +24,9 @@ type Command struct {
 	Names, Since, Follow   string   // paths; empty: none
 	MoreExports, MoreNames []string // further paths like Export and Names
 	Filter                 Filter
+	MaxAge                 string                           // see export.ParseMaxAge
 	Say                    func(format string, args ...any) // gets the progress and the verdict
 }
-
-// ErrIncomplete says that the report was written, and that entries of its period may be missing. Programs exit with ExitIncomplete.
-var ErrIncomplete = errors.New("the report is written, but incomplete: log entries of its period may be missing " +
-	"or misdated")
-
-// IncompleteError is ErrIncomplete with the gaps.
-type IncompleteError struct{ Gaps []export.Gap }
-
-func (e *IncompleteError) Unwrap() error { return ErrIncomplete }
-
-func (e *IncompleteError) Error() string {
-	sentences := []string{ErrIncomplete.Error() + "."}
-	for _, gap := range e.Gaps {
-		sentences = append(sentences, gap.Text)
-	}
-	return strings.Join(sentences, " ")
-}
-
-// ExitIncomplete is the exit code for ErrIncomplete.
-const ExitIncomplete = 3
 
 // The help of the command, for both programs that have it.
 const (
@@ -56,9 +37,10 @@ for a spreadsheet. FILE.jsonl has the exact entries. On the page, filters narrow
 
 Name several exports, or a folder of them, to read them as one log. They may overlap.
 --from and --to are no filters: they choose the period of the verdict and of all answers.
+` + export.PeriodHelp + `
 
-Exit code 4: an export or the names are wrong, and there is no report. Exit code 3: the report is written, but
-entries of its period may be missing. Exit code 1: a file can't be read or written.`
+Exit code 3: the report is written, but entries of its period may be missing. 4: an export or the names are wrong, and
+there is no report, or the report lists a wrong ID token. 7: --since couldn't be checked. 1: a file can't be read or written.`
 )
 
 // PathList is a flag that can be repeated.
@@ -84,8 +66,9 @@ func (c *Command) DefineOptions(define func(field *string, name, defaultValue, h
 	define(&c.Since, "since", "", export.SinceHelp)
 	define(&c.Follow, "follow", "", export.FollowHelp)
 	define(&c.Filter.Person, "person", "", "Only this account name, login or pseudonym")
-	define(&c.Filter.Range.From, "from", "", "First index, day (UTC) or time of the period (default: as exported)")
-	define(&c.Filter.Range.To, "to", "", "Last index, day (UTC) or time of the period (default: as exported)")
+	define(&c.Filter.Range.From, "from", "", export.FromHelp)
+	define(&c.Filter.Range.To, "to", "", export.ToHelp)
+	define(&c.MaxAge, "max-age", "", export.MaxAgeHelp)
 	define(&c.Filter.Kind, "kind", "", "Only this kind of event, such as sign-in, reset, seed, policy or read")
 	define(&c.Filter.Outcome, "outcome", "", "Only this outcome, such as accepted or wrong; refused: all refusals")
 	define(&c.Filter.Client, "client", "", "Only the client with this name or SPIFFE ID")
@@ -96,7 +79,12 @@ func (c *Command) CheckFlags() error {
 	if !slices.Contains([]string{".html", ".csv", ".jsonl"}, c.format()) {
 		return errors.New("--out must name a file that ends in .html, .csv or .jsonl")
 	}
-	return c.Filter.check()
+	if err := c.Filter.check(); err != nil {
+		return err
+	}
+
+	_, err := export.ParseMaxAge(c.MaxAge, c.Filter.Range)
+	return err
 }
 
 func (c *Command) listExports() []string { return append([]string{c.Export}, c.MoreExports...) }
@@ -106,7 +94,8 @@ func (c *Command) format() string { return strings.ToLower(filepath.Ext(c.Out)) 
 // softMemoryLimit has the garbage collector work harder before a long list of names doubles the memory.
 const softMemoryLimit = 220 << 20
 
-// Run writes the report. If export.Refused is true of its error, the export or the names must not be believed.
+// Run writes the report. If export.Refused is true of its error, the export or the names must not be believed. Once
+// the report is written, the error is that of export.Report.Check.
 func (c *Command) Run(ctx context.Context) error {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(softMemoryLimit))
 	if _, err := os.Lstat(c.Out); err == nil {
@@ -139,9 +128,6 @@ func (c *Command) sayVerdict(v *verdict) error {
 		c.Say("%s", strings.Trim(strconv.Quote(note), `"`))
 	}
 	c.Say("verified %d entries, and wrote %s", v.Entries, c.Out)
-	if v.IsExportersPeriod {
-		c.Say("%s", export.ExportersPeriodNote)
-	}
 	if c.Filter.String() != "" {
 		c.Say("%d of them pass the filters", v.Selected)
 	}
@@ -151,10 +137,7 @@ func (c *Command) sayVerdict(v *verdict) error {
 	for _, warning := range listTokenWarnings(v.Tokens) {
 		c.Say("%s", warning)
 	}
-	if !v.Complete {
-		return &IncompleteError{Gaps: v.Gaps}
-	}
-	return nil
+	return v.Check()
 }
 
 // writer is a format of reports.
@@ -227,6 +210,9 @@ func (c *Command) verifyAndWrite(ctx context.Context, out io.Writer) (*verdict, 
 		}
 		return w.add(e, selected)
 	})
+	if options.MaxAge, err = export.ParseMaxAge(c.MaxAge, c.Filter.Range); err != nil {
+		return nil, err
+	}
 	options.Progress = export.Progress(c.Say)
 	options.Each = func(_ string, e *audit.Entry) error { return events.add(e) }
 	options.Around, options.FollowTokens = options.Each, true

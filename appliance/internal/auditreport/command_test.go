@@ -55,7 +55,7 @@ func TestEachFormatSaysThatItsPeriodIsIncomplete(t *testing.T) {
 
 	for _, format := range []string{".html", ".csv", ".jsonl"} {
 		c.Out = c.Export + format
-		if err := c.Run(t.Context()); !errors.Is(err, ErrIncomplete) {
+		if err := c.Run(t.Context()); !errors.Is(err, export.ErrIncomplete) {
 			t.Errorf("the report as %s ends with %v", format, err)
 		}
 	}

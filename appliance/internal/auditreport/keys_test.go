@@ -8,7 +8,7 @@ import (
 
 func TestKeysAreCountedOnlyWhenTheyAreUsed(t *testing.T) {
 	ann, ben := pseudonymOf(1), pseudonymOf(2)
-	page := makePage(t, specimenOf(
+	page := makePageOfWrongTokens(t, specimenOf(
 		audit.Entry{Account: ann, Operation: "import-seed", Key: "refused", Outcome: "refused-by-policy", MACs: 1},
 		audit.Entry{Account: ann, Operation: "import-seed", Key: "k1"},
 		audit.Entry{Account: ann, Operation: "verify", Key: "k1", Outcome: "accepted", MACs: 3},
@@ -35,7 +35,7 @@ func TestKeysCountASignInForItsFactor(t *testing.T) {
 	accepted := func(operation, key, detail string) audit.Entry {
 		return audit.Entry{Account: pseudonymOf(1), Operation: operation, Outcome: "accepted", Key: key, Detail: detail}
 	}
-	page := makePage(t, specimenOf(
+	page := makePageOfWrongTokens(t, specimenOf(
 		accepted("verify-sign-in", "code", "factor push, credential d1"),
 		accepted("verify-sign-in", "code", "factor sms, credential p1"),
 		accepted("verify-browser", "pepper", "credential b1"),

@@ -8,9 +8,6 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// levelOfEnforcedStepUps is the feature level from which the cluster checks the step-ups of every tenant.
-const levelOfEnforcedStepUps = 10
-
 // policyHistory follows the settings through all entries that are read, and finds their weakenings. Nodes log a policy
 // only when it is set. So it is known from then until entries are missing.
 type policyHistory struct {
@@ -23,8 +20,11 @@ type policyHistory struct {
 	isWhole bool
 	// isUnbroken is true if no entry is missing since the period's first.
 	isUnbroken bool
-	next       entryMark // the index after the last entry, and that entry's time
-	pending    *policyUpdate
+	// hasSafeDefaults is true once an entry has shown policysetting.LevelOfSafeDefaults.
+	hasSafeDefaults bool
+
+	next    entryMark // the index after the last entry, and that entry's time
+	pending *policyUpdate
 }
 
 // policyUpdate is a set-policy entry, with the change-policy entries that have followed it so far.
@@ -88,10 +88,19 @@ func (h *policyHistory) add(e *event, isInPeriod bool) {
 	default:
 		h.finishUpdate()
 		h.addClusterChange(e)
-		if parseRaisedLevel(e) >= levelOfEnforcedStepUps {
-			h.Weakenings.endThoseOfStepUps(mark)
+		if parseRaisedLevel(e) >= policysetting.LevelOfSafeDefaults {
+			h.hasSafeDefaults = true
+			h.Weakenings.endFormerDefaults(mark)
 		}
 	}
+}
+
+// resolve returns the settings of a whole policy, with the defaults of the present feature level.
+func (h *policyHistory) resolve(policy policysetting.Values) policysetting.Effective {
+	if h.hasSafeDefaults {
+		return policy.Resolve()
+	}
+	return policy.ResolveBelowSafeDefaults()
 }
 
 // forget is for missing entries, which may have changed anything.
@@ -164,12 +173,13 @@ func (h *policyHistory) finishUpdate() {
 		return
 	}
 	h.pending = nil
+	h.hasSafeDefaults = h.hasSafeDefaults || update.policy.IsOfSafeDefaults()
 
 	old := h.findPolicy(update.tenant)
 	if old == nil && len(update.changes) > 0 {
 		old = update.undoChanges()
 		if _, wasSet := h.policies[update.tenant]; h.isUnbroken && !wasSet {
-			h.Start.addPolicy(update.tenant, old)
+			h.Start.addPolicy(update.tenant, h.resolve(old))
 		}
 	}
 	h.storePolicy(update.tenant, update.policy)
@@ -181,7 +191,7 @@ func (h *policyHistory) finishUpdate() {
 		return
 	}
 
-	before, after := update.addSecondFactor(old).Resolve(), update.policy.Resolve()
+	before, after := h.resolve(update.addSecondFactor(old)), h.resolve(update.policy)
 	h.Weakenings.followAll(update.tenant, after, update.findEntry)
 	if old == nil {
 		h.Weakenings.add(uncompared)

@@ -35,7 +35,7 @@ func (h *policyHistory) beginPeriod(first entryMark) {
 
 	for _, tenant := range slices.Sorted(maps.Keys(h.policies)) {
 		if policy := h.policies[tenant]; policy != nil {
-			start.addPolicy(tenant, policy)
+			start.addPolicy(tenant, h.resolve(policy))
 		} else {
 			start.IsWhole = false
 		}
@@ -74,9 +74,9 @@ func (x *weakening) easesRestriction() bool {
 }
 
 // addPolicy lists the settings that are weaker than their defaults.
-func (s *startSettings) addPolicy(tenant string, policy policysetting.Values) {
+func (s *startSettings) addPolicy(tenant string, policy policysetting.Effective) {
 	s.tenants = append(s.tenants, tenant)
-	for _, found := range policysetting.Compare(nil, policy.Resolve().WithoutExpired(s.time)) {
+	for _, found := range policysetting.Compare(nil, policy.WithoutExpired(s.time)) {
 		s.addSetting(tenant, found)
 	}
 }

@@ -79,6 +79,7 @@ func (s specimen) export(t testing.TB, dir string) *Command {
 	log, err := audittest.MakeLog(audittest.Config{Trees: []int64{s.size + int64(len(pages))}, Edit: edit, Dir: t.TempDir()})
 	check(t, err)
 	c := &Command{Export: dir + "/export", Policy: dir + "/policy", Out: dir + "/report.html", Say: func(string, ...any) {}}
+	c.MaxAge = anyAge
 	_, err = export.Run(t.Context(), log, export.Config{Out: c.Export})
 	check(t, err)
 	for part, size := int64(0), log.All[0].Size; part < s.parts; part++ {
@@ -101,10 +102,22 @@ func (s specimen) export(t testing.TB, dir string) *Command {
 	return c
 }
 
+// anyAge lets a made-up log pass as a fresh one.
+const anyAge = "876000h"
+
 func makePage(t *testing.T, c *Command) *reporttest.Page {
 	t.Helper()
 	c.Out = filepath.Join(t.TempDir(), "report.html")
 	check(t, c.Run(t.Context()))
+	return reporttest.ReadPage(t, c.Out)
+}
+
+// makePageOfWrongTokens is makePage for a log with ID tokens that have no valid session.
+func makePageOfWrongTokens(t *testing.T, c *Command) *reporttest.Page {
+	t.Helper()
+	if err := c.Run(t.Context()); !export.Refused(err) {
+		t.Errorf("the report ends with %v", err)
+	}
 	return reporttest.ReadPage(t, c.Out)
 }
 
@@ -128,7 +141,7 @@ func TestExportsOfEarlierReleasesGiveReports(t *testing.T) {
 		archive := "../../../tests/e2e/testdata/release-" + release + ".tar.gz"
 		inputs.AddFiles(archive)
 		check(t, exec.Command("tar", "xzf", archive, "-C", dir, "./export.tar", "./log.policy").Run())
-		page := makePage(t, &Command{Export: dir + "/export.tar", Policy: dir + "/log.policy", Say: t.Logf})
+		page := makePage(t, &Command{Export: dir + "/export.tar", Policy: dir + "/log.policy", MaxAge: anyAge, Say: t.Logf})
 		expectText(t, page.Text("answers"), "From where is not recorded")
 		expectText(t, page.Text("answers"), "reads were not recorded")
 		expectRows(t, page.Rows("sign-ins", "Country", "Purpose")[:1], []string{notRecorded, notRecorded})

@@ -26,8 +26,10 @@ func TestTokenWithoutASessionShowsInReportAndVerify(t *testing.T) {
 
 	var said, verified strings.Builder
 	c.Say = func(format string, args ...any) { fmt.Fprintf(&said, format, args...) }
-	page := makePage(t, c)
-	check(t, export.VerifyCommand{Path: c.Export, Policy: c.Policy}.Run(t.Context(), &verified, nil))
+	page := makePageOfWrongTokens(t, c)
+	if err := (export.VerifyCommand{Path: c.Export, Policy: c.Policy}).Run(t.Context(), &verified, nil); !export.Refused(err) {
+		t.Errorf("verify ends with %v", err)
+	}
 
 	const why = "entry 3 had ended its session"
 	expectRows(t, page.Rows("wrong-tokens", "Entry", "Person", "Application", "What is wrong"),

@@ -93,3 +93,11 @@ func reformatTime(text string) string {
 	}
 	return text
 }
+
+// DescribeDoubt says why the command fails although the period is complete, or returns "".
+func (v verdict) DescribeDoubt() string {
+	if err := v.Check(); v.Complete && err != nil {
+		return err.Error()
+	}
+	return ""
+}

@@ -65,12 +65,11 @@ func (w *weakenings) loseTrack(tenant string, entry entryMark) {
 	w.visitStanding(tenant, func(x *weakening) { x.end = "Not known from entry " + entry.String() })
 }
 
-// endThoseOfStepUps takes the entry since which the two settings for step-ups decide nothing.
-func (w *weakenings) endThoseOfStepUps(entry entryMark) {
+// endFormerDefaults takes the entry that has raised the feature level to that of the safe defaults.
+func (w *weakenings) endFormerDefaults(entry entryMark) {
 	for i := range w.list {
-		x := &w.list[i]
-		if x.end == "" && (x.Key == "enforce_step_ups" || x.Key == "signed_step_ups") {
-			x.end = "Ended by entry " + entry.String() + ", since which step-ups are enforced for every tenant"
+		if x := &w.list[i]; x.end == "" && x.EndsWithSafeDefaults() {
+			x.end = "Ended by entry " + entry.String() + ", which has made the safeguard the default for every tenant"
 		}
 	}
 }

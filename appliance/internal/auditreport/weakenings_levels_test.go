@@ -19,7 +19,7 @@ func TestStepUpsThatWereTurnedOffAreWeakUntilTheyAreEnforcedForAll(t *testing.T)
 
 		during := makePage(t, exportFrom(t, []audit.Entry{filler}, entries)).Text("answers")
 		expectText(t, during, "changed enforce_step_ups from on to off")
-		if strings.Contains(during, "step-ups are enforced for every tenant") == isWeak {
+		if strings.Contains(during, "made the safeguard the default for every tenant") == isWeak {
 			t.Errorf("at level %d, the report says: %s", level, during)
 		}
 

@@ -148,7 +148,8 @@ func TestLaterPeriodListsTheWeakSettingsInForce(t *testing.T) {
 
 	page := makePage(t, exportFrom(t, earlier, []audit.Entry{filler}))
 	expectRows(t, page.Rows("weak-at-start", "Tenant", "Setting", "Value"),
-		[]string{"acme", "open_enrolment", "on"}, []string{wholeSystem, "keep_days", "1"},
+		[]string{"acme", "open_enrolment", "on"}, []string{"acme", "reset_wait_minutes", "0"}, // the default of that level
+		[]string{wholeSystem, "keep_days", "1"},
 		[]string{"acme", "log_countries", "off"})
 	expectRows(t, page.Rows("weakenings", "Setting"))
 	expectText(t, page.Text("answers"), "At the start of the period, open_enrolment was on in acme")
@@ -290,7 +291,7 @@ func TestExportOfRelease110ShowsItsWeakenings(t *testing.T) {
 	check(t, exec.Command("tar", "xzf", archive, "-C", dir, "./export.tar", "./log.policy").Run())
 
 	c := &Command{Export: dir + "/export.tar", Policy: dir + "/log.policy", Out: dir + "/report.html", Say: t.Logf}
-	if err := c.Run(t.Context()); !errors.Is(err, ErrIncomplete) { // its log has a clock correction
+	if err := c.Run(t.Context()); !errors.Is(err, export.ErrIncomplete) { // its log has a clock correction
 		t.Fatalf("the report ends with %v", err)
 	}
 

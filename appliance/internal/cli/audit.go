@@ -21,7 +21,7 @@ need no network; the small program strongroom-verify has them too.`,
 		newAuditKeepCommand(o), newAuditKeeperKeyCommand(o))
 	c.Example = `  strongroom audit policy >strongroom.policy
   strongroom audit export --from 2026-01-01 --to 2026-03-31 --out q1.tar
-  strongroom audit verify q1.tar --policy strongroom.policy`
+  strongroom audit verify q1.tar --policy strongroom.policy --from 2026-01-01 --to 2026-03-31`
 	return c
 }
 
@@ -59,32 +59,39 @@ func newAuditVerifyCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "verify FOLDER|FILE.tar --policy FILE",
 		Short:   export.VerifySummary,
-		Long:    export.VerifyHelp + export.VerifyPeriodHelp,
-		Example: "  strongroom audit verify q1.tar --policy strongroom.policy",
+		Long:    export.VerifyHelp,
+		Example: "  strongroom audit verify q1.tar --policy strongroom.policy --from 2026-01-01 --to 2026-03-31",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := v.CheckFlags(); err != nil {
 				return usageError(c, err)
 			}
 
 			v.Path, v.JSON, v.Say = args[0], o.Format == "json", o.Say
-			err := v.Run(c.Context(), o.Out, export.Progress(o.Say))
-			if errors.Is(err, export.ErrIncomplete) && !export.Refused(err) {
-				return term.WithExit(auditreport.ExitIncomplete, err)
-			}
-			return withRefusedExit(err)
+			return withVerdictExit(v.Run(c.Context(), o.Out, export.Progress(o.Say)))
 		},
 	}
 	addPolicyFlag(c, &v.Policy)
 	v.DefineOptions(c.Flags().StringVar)
-	c.Flags().BoolVar(&v.RequireComplete, "require-complete", false, export.RequireCompleteHelp)
+	c.Flags().Bool("require-complete", false, export.RequireCompleteHelp)
 	return c
+}
+
+// withVerdictExit gives a verdict about a copy of the log its exit code.
+func withVerdictExit(err error) error {
+	switch {
+	case errors.Is(err, export.ErrIncomplete):
+		return term.WithExit(export.ExitIncomplete, err)
+	case errors.Is(err, export.ErrNotChecked):
+		return term.WithExit(term.ExitNotChecked, err)
+	}
+	return withRefusedExit(err)
 }
 
 func newAuditReportCommand(o *connection) *cobra.Command {
 	r := &auditreport.Command{}
 	c := &cobra.Command{
 		Use: auditreport.Usage, Short: auditreport.Summary, Long: auditreport.Help,
-		Example: "  strongroom audit report q1.tar --policy strongroom.policy --names q1.names --out q1.html",
+		Example: "  strongroom audit report q1.tar --policy strongroom.policy --names q1.names --from 2026-01-01 --to 2026-03-31 --out q1.html",
 	}
 	r.DefineOptions(c.Flags().StringVar)
 	c.Flags().Var(r.DescribeNamesFlag())
@@ -93,11 +100,7 @@ func newAuditReportCommand(o *connection) *cobra.Command {
 			return usageError(c, err)
 		}
 		r.Export, r.MoreExports, r.Say = args[0], args[1:], o.Say
-		err := r.Run(c.Context())
-		if errors.Is(err, auditreport.ErrIncomplete) {
-			return term.WithExit(auditreport.ExitIncomplete, err)
-		}
-		return withRefusedExit(err)
+		return withVerdictExit(r.Run(c.Context()))
 	}
 	addPolicyFlag(c, &r.Policy)
 	return c

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,6 +166,7 @@ func recordArchivedExtents(
 
 func newAuditArchiveCheckCommand(o *connection, f *archiveFlags) *cobra.Command {
 	var period export.Asked
+	var maxAgeFlag string
 	c := &cobra.Command{
 		Use:   "check",
 		Short: "Check the rows of an archive against the signed log",
@@ -172,12 +174,13 @@ func newAuditArchiveCheckCommand(o *connection, f *archiveFlags) *cobra.Command 
 these with the policy, and every other column with the bytes. The message names the first wrong row. It needs no
 cluster, and only read access.
 
-It also says whether the archive is complete for the period, and names each restore, deletion or unsigned end in it.
-Those don't change the exit code.`,
+Exit code 3: the archive is genuine, but isn't complete for the period, as after a restore or a deletion. Without --to,
+its last entry must be from the last 26 hours. Exit code 4: a row is wrong.`,
 		Example: "  strongroom audit archive check --db 'postgres://auditor@db.example/audit' --policy " +
 			"strongroom.policy",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if _, err := period.Matcher(); err != nil {
+			maxAge, err := export.ParseMaxAge(maxAgeFlag, period)
+			if err != nil {
 				return usageError(c, err)
 			}
 			policy, db, done, err := f.openPolicyAndDatabase(c)
@@ -198,12 +201,9 @@ Those don't change the exit code.`,
 				answer.addTree(r.Extent, &r.Signed)
 			}
 
-			verdict, err := found.Coverage.Judge(period)
+			verdict, err := found.Coverage.Judge(period, maxAge)
 			if err != nil {
 				return err
-			}
-			for _, gap := range verdict.Gaps {
-				o.Say("incomplete: %s", gap.Text)
 			}
 			if answer.Complete = &verdict.Complete; o.Format == "json" {
 				answer.Gaps = verdict.Gaps
@@ -212,11 +212,12 @@ Those don't change the exit code.`,
 				return withArchiveExit(err)
 			}
 			answer.ReachesTo = found.Coverage.LastEntry().Time
-			return o.Print(answer)
+			return cmp.Or(o.Print(answer), withVerdictExit(verdict.Check()))
 		},
 	}
 	c.Flags().StringVar(&period.From, "from", "", "First index, day or time of the period (default: the beginning of the log)")
 	c.Flags().StringVar(&period.To, "to", "", "Last index, day or time of the period (default: the archive's last entry)")
+	c.Flags().StringVar(&maxAgeFlag, "max-age", "", export.MaxAgeHelp)
 	return c
 }
 

@@ -25,7 +25,7 @@ func TestAuditArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	archive := func(db string) []string { return []string{"audit", "archive", "--db", db, "--policy", policy} }
-	check := []string{"audit", "archive", "check", "--db", connection, "--policy", policy}
+	check := []string{"audit", "archive", "check", "--db", connection, "--policy", policy, "--max-age", "876000h"}
 
 	s.expect(t, term.ExitFailure, []string{"no archive"}, check...)
 	root := fmt.Sprintf("%x", s.log.All[0].Root)

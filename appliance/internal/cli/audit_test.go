@@ -166,15 +166,15 @@ func TestAuditor(t *testing.T) {
 	}
 	s.expect(t, 0, []string{"entries     1600", "tree        2027", "size        900"}, "audit", "export", "--out",
 		in("whole"))
-	s.expect(t, 0, []string{"everything: all of it is here"}, "audit", "verify", in("whole"), "--policy", in("policy"))
+	s.expect(t, 0, []string{"everything: all of it is here"}, "audit", "verify", in("whole"), "--policy", in("policy"), "--max-age", "876000h")
 
 	earlier := serveLog(t, makeLog(t, 700, 300))
 	earlier.expect(t, 0, nil, "audit", "export", "--to", "2026-01-01T00:10:00Z", "--out", in("earlier.tar"))
 	s.expect(t, 0, []string{"entries     0"}, "audit", "export", "--from", "2026-01-03", "--to", "2026-01-03",
 		"--since", in("earlier.tar"),
 		"--policy", in("policy"), "--out", in("later.tar"))
-	s.expect(t, 0, []string{"strongroom.test/log/2027 at size 300", "not proved to be complete", "reaches only to 2026-01-01 08:53:00"},
-		"audit", "verify", in("later.tar"), "--policy", in("policy"), "--since", in("earlier.tar"))
+	s.expect(t, 3, []string{"strongroom.test/log/2027 at size 300", "not proved to be complete", "reaches only to 2026-01-01 08:53:00"},
+		"audit", "verify", in("later.tar"), "--policy", in("policy"), "--since", in("earlier.tar"), "--from", "2026-01-03", "--to", "2026-01-03")
 	s.expect(t, 3, []string{"reaches only to 2026-01-01 08:53:00"},
 		"audit", "report", in("later.tar"), "--policy", in("policy"), "--out", in("later.html"))
 
@@ -226,7 +226,7 @@ func TestExportGoesOn(t *testing.T) {
 	if err := os.WriteFile(policy, []byte(s.expect(t, 0, nil, "audit", "policy")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.expect(t, 0, nil, "audit", "verify", out, "--policy", policy)
+	s.expect(t, 0, nil, "audit", "verify", out, "--policy", policy, "--max-age", "876000h")
 }
 
 // A node that lies is found out while it is asked, and no export is made of it.

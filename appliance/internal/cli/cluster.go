@@ -33,8 +33,8 @@ with its fix. A problem of several nodes takes one line. With --output json, the
 The section recovery says whether the cluster could be restored if all nodes were lost: proved, not proved, or no.
 
 Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothing can be verified.
-Exit code 6, only with --strict: there is a problem or a recovery risk, recovery is not proved, or a join or an upgrade
-is unfinished.`,
+Exit code 6: a problem is critical, or the cluster can't be restored. With --strict also: there is any problem or
+recovery risk, recovery is not proved, or a join or an upgrade is unfinished.`,
 		Example: "  strongroom cluster status\n  strongroom cluster status --strict",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.showClusterStatus(c.Context(), isStrict) },
 	}
@@ -80,7 +80,7 @@ func (o *connection) showClusterStatus(ctx context.Context, isStrict bool) error
 	case isStrict:
 		return s.checkStrictly()
 	}
-	return nil
+	return s.checkNothingIsCritical()
 }
 
 // clusterStatus is the cluster, with the answers of all nodes.

@@ -53,6 +53,16 @@ func (s *clusterStatus) listUnfinished() (all []wire.Trouble) {
 	return all
 }
 
+// checkNothingIsCritical fails if a problem stops sign-ins or endangers data, as a missing backup does.
+func (s *clusterStatus) checkNothingIsCritical() error {
+	for _, t := range s.listStrictProblems() {
+		if t.Severity == wire.SeverityCritical {
+			return exit.With(exit.Problems, fmt.Errorf("a critical problem needs attention: %s", t.Text))
+		}
+	}
+	return nil
+}
+
 // checkStrictly fails unless there is no problem at all.
 func (s *clusterStatus) checkStrictly() error {
 	var reasons []string

@@ -73,6 +73,9 @@ type configVerdict struct {
 	NotChecked    string `json:"not_checked,omitzero"`
 }
 
+var errBackupsNotChecked = term.WithExit(term.ExitNotChecked,
+	errors.New("the node can start, but this check couldn't show that its backups will work"))
+
 func warnUnlessEmpty(t *term.Terminal, warnings ...string) {
 	for _, warning := range warnings {
 		if warning != "" {
@@ -93,7 +96,7 @@ If a TPM holds no cluster keys yet, it also tests whether the TPM can run a node
 stores keys and NV indexes in the TPM, and removes them.
 
 If backups go to a bucket, it lists that bucket with this shell's HTTPS_PROXY and SSL_CERT_FILE, and writes nothing
-there. A failure is only a warning, because a node starts without its backups.`,
+there. A failure gives exit code 7, because the service may have other settings, and starts without its backups.`,
 		Example: "  strongroom config check --config n1.toml",
 	}, func(ctx context.Context, cfg *config.Config) (any, error) {
 		err := checkDataDir(cfg)
@@ -132,10 +135,14 @@ there. A failure is only a warning, because a node starts without its backups.`,
 		}
 		warnUnlessEmpty(t, report.Warning)
 
-		return configVerdict{
+		verdict := configVerdict{
 			Config: cfg.Path(), Node: cfg.Node.ID, Module: report.Module, OK: true,
 			ModuleWarning: report.Warning, BackupWarning: backupWarning, NotChecked: notChecked,
-		}, nil
+		}
+		if backupWarning != "" {
+			return nil, errors.Join(t.Print(verdict), errBackupsNotChecked)
+		}
+		return verdict, nil
 	})
 	c.Flags().BoolVar(&withoutModule, "without-module", false,
 		"Skip the TPM or HSM and the bucket, try no PIN, and print only problems")

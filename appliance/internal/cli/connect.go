@@ -67,11 +67,10 @@ func newConnectorCommand(t *term.Terminal, k connect.Connector) *cobra.Command {
 		Long: `It opens no port and changes nothing, so it can run beside the connector. With an [ldap] section, it tests each server.
 For the configuration of the package's service, it also names the files that the service's user can't read.
 The line not_checked names the servers that it hasn't tested, and the cluster if that is unreachable or rejects the key.
-Without the cluster's answer, ok is "not checked"; in JSON it is true, because no fault was found. The table critical
-lists what stops all sign-ins to an application.
+The table critical lists what stops all sign-ins to an application.
 
 Exit code 78: the configuration is wrong. 1: a server has failed, or a group, a rule or the policy keeps the connector
-from working. 4: the user in --name is denied access.`,
+from working. 4: the user in --name is denied access. 7: no fault was found, but the cluster couldn't be asked.`,
 		Example: fmt.Sprintf("  strongroom connect %s check --config %[1]s.toml", k.Name),
 		RunE: func(c *cobra.Command, _ []string) error {
 			trial.Config = path

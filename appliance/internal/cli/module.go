@@ -42,7 +42,7 @@ strongroom serve confines the module. It makes keys of its own, also on the toke
 wrong PIN counts towards the lockout. Only the [module] section of the configuration is used.
 
 On a token, it also searches for leaks: standard ways in which anyone with the PIN could extract keys. If the token has
-mechanisms that it can't test, it names them, and the verdict is "unknown".
+mechanisms that it can't test, it names them, the verdict is "unknown", and the exit code is 7.
 
 With --safe it first tests what ceremonies and key changes need, and reads the PIN of the safe's security officer from
 the terminal without echo, or from stdin. It rejects two files that refer to the same module. If you have only one token, give the same

@@ -49,7 +49,8 @@ func newPAMCheckCommand(o *connection) *cobra.Command {
 		Long: `It names each access rule that this machine can't apply as intended, and changes nothing. It reads only
 /etc/strongroom/pam.toml, or the file of --client-config.
 
-Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can't be applied.`,
+Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can't be applied.
+7: no fault was found, but the cluster couldn't be asked.`,
 		Example: "  strongroom connect pam check --service sshd,sudo,sudo-i",
 		RunE: func(c *cobra.Command, _ []string) error {
 			names := strings.Join(services, ",")

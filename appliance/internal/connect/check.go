@@ -45,30 +45,39 @@ const (
 	Fails Verdict = "no"
 	// NotChecked says that no fault was found, but the cluster's opinion is missing.
 	NotChecked Verdict = "not checked"
+	// FilesAreGood says that no fault was found in the files, and that the caller has asked for nothing else.
+	FilesAreGood Verdict = "yes, as far as the files show"
 )
 
-// MarshalJSON writes true if no fault was found, as the exit code has it. Scripts find the rest in not_checked.
-func (v Verdict) MarshalJSON() ([]byte, error) { return strconv.AppendBool(nil, v != Fails), nil }
+// MarshalJSON writes true if the exit code is 0. Scripts find the rest in not_checked.
+func (v Verdict) MarshalJSON() ([]byte, error) {
+	return strconv.AppendBool(nil, v == Works || v == FilesAreGood), nil
+}
 
 // CriticalProblem is something that stops all sign-ins to one or more applications.
 type CriticalProblem struct {
 	Problem string `json:"problem"`
 }
 
-// The entries of not_checked without which there is no verdict.
+// Entries of not_checked. There is no verdict without the cluster or the policy.
 const allServers, theCluster, thePolicy = "all servers", "the cluster", "the policy and the access rules"
 
-// setVerdict sums up a check that has ended with an error, or with nil.
-func (r *TrialResult) setVerdict(err error) {
-	isEssential := func(name string) bool { return name == allServers || name == theCluster || name == thePolicy }
+// setVerdict sums up a check that has ended with an error, or with nil. It returns nil only if the verdict is yes.
+func (r *TrialResult) setVerdict(err error) error {
+	missing := slices.IndexFunc(r.NotChecked, func(name string) bool { return name == theCluster || name == thePolicy })
 	switch {
 	case err != nil:
 		r.OK = Fails
-	case slices.ContainsFunc(r.NotChecked, isEssential):
+	case missing >= 0:
 		r.OK = NotChecked
+		return term.WithExit(term.ExitNotChecked, fmt.Errorf("%s couldn't be checked. "+
+			"Run this again once the cluster answers, and accepts the key", r.NotChecked[missing]))
+	case slices.Contains(r.NotChecked, allServers):
+		r.OK = FilesAreGood
 	default:
 		r.OK = Works
 	}
+	return err
 }
 
 func (r *TrialResult) addCritical(problems ...error) {
@@ -124,8 +133,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 	}
 	if trial.Offline {
 		result.NotChecked = []string{allServers}
-		result.setVerdict(err)
-		return result, err
+		return result, result.setVerdict(err)
 	}
 	if s.directory != nil {
 		var serversErr error
@@ -135,7 +143,9 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 			result.addCritical(errors.New("no directory server works"))
 		}
 	}
-	result.NotChecked = s.listUnchecked(ctx)
+	var errRole error
+	result.NotChecked, errRole = s.listUnchecked(ctx)
+	err = errors.Join(err, errRole)
 	errClosures := s.tryClosures(ctx, result)
 
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
@@ -149,7 +159,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 		err = s.tryAccess(ctx, result)
 	}
 	err = errors.Join(err, errClosures)
-	if s.requiredProbe != nil {
+	if s.requiredProbe != nil && !slices.Contains(result.NotChecked, theCluster) {
 		err = cmp.Or(err, s.requiredProbe(ctx))
 	}
 	for _, probe := range s.advisoryProbes {
@@ -157,8 +167,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 			log.Warn(failure.Error())
 		}
 	}
-	result.setVerdict(err)
-	return result, err
+	return result, result.setVerdict(err)
 }
 
 // tryClosures fails if the rules or the policy close an application to everybody.
@@ -183,23 +192,26 @@ func (s *service) tryClosures(ctx context.Context, result *TrialResult) (failure
 }
 
 // listUnchecked names the servers that the verdict says nothing about. It asks the cluster as /readyz does. A failure
-// is only a warning, because a check also runs before operators have admitted the connector.
-func (s *service) listUnchecked(ctx context.Context) []string {
+// is no fault, because a check also runs before operators have admitted the connector. Only the wrong role is one.
+func (s *service) listUnchecked(ctx context.Context) ([]string, error) {
 	if s.probeCluster == nil {
-		return s.uncheckedPeers
+		return s.uncheckedPeers, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	if err := s.probeCluster(ctx); err != nil {
 		s.log.Warn("the connector won't work until the cluster answers and accepts its key", "error", term.Explain(err))
-		return append([]string{theCluster}, s.uncheckedPeers...)
+		if problem, isProblem := errors.AsType[*wire.Problem](err); !isProblem || !problem.Named("forbidden") {
+			err = nil
+		}
+		return append([]string{theCluster}, s.uncheckedPeers...), err
 	}
 	s.warnOfAdmissionEnd(ctx, client.Folder(s.config.Credentials))
 	for _, warning := range s.compareWithCluster(context.WithoutCancel(ctx)) {
 		s.log.Warn(warning.Error())
 	}
-	return s.uncheckedPeers
+	return s.uncheckedPeers, nil
 }
 
 func (s *service) tryServers(ctx context.Context) (trials []serverTrial, _ error) {

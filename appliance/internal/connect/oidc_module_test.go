@@ -58,6 +58,12 @@ credentials = "web"
 %s`, p.url, strings.TrimPrefix(p.url, "http://"), tables))
 	var log bytes.Buffer
 	result, err := Portal.Try(p.t.Context(), trial, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	if result != nil && result.OK == NotChecked { // this portal has no cluster
+		if code := term.ExitCode(err); code != term.ExitNotChecked {
+			p.t.Errorf("a check without a verdict exits with %d", code)
+		}
+		err = nil
+	}
 	return result, log.String(), err
 }
 
@@ -118,12 +124,12 @@ func TestCheckSaysWhatItHasNotChecked(t *testing.T) {
 		var printed strings.Builder
 		rig.Check(t, (&term.Terminal{Out: &printed}).Print(result))
 		hasWarned := strings.Contains(warnings, "until the cluster answers")
-		if result.OK != NotChecked || !strings.Contains(printed.String(), want) || hasWarned == isOffline {
+		if (result.OK == FilesAreGood) != isOffline || !strings.Contains(printed.String(), want) || hasWarned == isOffline {
 			t.Errorf("offline %t: check prints:\n%s%s", isOffline, &printed, warnings)
 		}
 
 		rig.Check(t, (&term.Terminal{Out: &printed, Format: "json"}).Print(result))
-		if text := printed.String(); !strings.Contains(text, "not checked") || !strings.Contains(text, `"ok": true`) {
+		if text := printed.String(); !strings.Contains(text, "not_checked") || strings.Contains(text, `"ok": true`) != isOffline {
 			t.Errorf("offline %t: the text and the JSON are:\n%s", isOffline, text)
 		}
 	}

@@ -5,6 +5,7 @@ package archive
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,15 +47,18 @@ func (l *testLog) exportArchive(t *testing.T, db *pgx.Conn, lastTree string) (*e
 		return nil, err
 	}
 
-	opened := must(export.Open(out))
-	defer opened.Close()
-	return export.Verify(deadline(t), opened, export.Options{Policy: l.policy})
+	series, policy := must(export.OpenSeries(deadline(t), []string{out}, nil)), out+".policy"
+	defer series.Close()
+	if err := os.WriteFile(policy, l.file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return series.Verify(deadline(t), export.Asked{}, must(series.ReadTrust(export.TrustFiles{Policy: policy})).Options)
 }
 
 // expectOneGap wants the archive's check and an export from the archive to name the same gap, and no other.
 func (l *testLog) expectOneGap(t *testing.T, db *pgx.Conn, kind export.GapKind, before int64) {
 	t.Helper()
-	checked := must(must(Inspect(deadline(t), db, l.policy)).Coverage.Judge(export.Asked{}))
+	checked := must(must(Inspect(deadline(t), db, l.policy)).Coverage.Judge(export.Asked{}, 0))
 	if checked.Complete || len(checked.Gaps) != 1 || checked.Gaps[0].Kind != kind || checked.Gaps[0].Before.Index != before {
 		t.Errorf("the check says %+v; want the gap %q before entry %d", checked, kind, before)
 	}

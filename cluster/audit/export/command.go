@@ -26,11 +26,10 @@ type VerifyCommand struct {
 	Follow  string // as in TrustFiles
 	Tokens  string // path of a text with the ID tokens that applications have kept; empty: none
 
-	Period Asked  // the auditor's own; see RequireComplete for its open ends
-	MaxAge string // of the export's last entry, such as 26h; empty: any
-	// RequireComplete makes a gap an error. An open start of Period is then the earlier checkpoint or the log's first
-	// entry, and an open end is the export's checkpoint. Without it, the open ends are those of the export.
-	RequireComplete bool
+	// Period is the auditor's own. An open start is the earlier checkpoint or the log's first entry, and an open end is
+	// the export's checkpoint.
+	Period Asked
+	MaxAge string // see ParseMaxAge
 
 	// Say is told how far unpacking has come; it can be nil.
 	Say func(format string, args ...any)
@@ -38,35 +37,36 @@ type VerifyCommand struct {
 
 // The help of the command, for both programs that have it.
 const (
-	VerifySummary = "Verify that an export is genuine, and say whether its period is complete"
+	VerifySummary = "Verify that an export is genuine and complete"
 	VerifyHelp    = `Verifies an export offline, and prints what it shows: the signers, the first and last entry, and totals
-for each operation, day and key. Exit code 4: the export is wrong, and the message names the first wrong place. Exit
-code 1: it can't be read.
+for each operation, day and key.
 
-Exit code 0 means that the export is genuine. It doesn't mean that the period is complete: lines that begin with
-"incomplete" name each restore, deletion or unsigned end. In scripts, read the field complete of --output json, or use
-the command report, which exits with 3.`
-	// VerifyPeriodHelp follows VerifyHelp.
-	VerifyPeriodHelp = `
+` + PeriodHelp + `
 
-With --require-complete, a gap gives exit code 3 here too, and the exporter has no say in the period. Without --from,
-it begins after --since, or with the log's first entry. Without --to, it ends with the export's checkpoint.`
-	RequireCompleteHelp = "Exit with 3 unless the export is complete and fresh; needs --to or --max-age"
-	SinceHelp           = "Earlier export or checkpoint, to verify that nothing was changed, or left out after it"
+Exit code 0: the export is genuine, and complete for the period. 3: it is genuine, but incomplete. 4: it or an ID token
+is wrong, and the message names the first wrong place. 7: --since or --tokens couldn't be checked. 1: it can't be read.`
+	PeriodHelp = `Without --from, the period begins after --since, or with the log's first entry. Without --to, it ends with the
+export's checkpoint, which must be from the last 26 hours.`
+	SinceHelp  = "Earlier export or checkpoint, to verify that nothing was changed, or left out after it"
+	FromHelp   = "First index, day (UTC) or time of the period that has to be complete"
+	ToHelp     = "Last index, day (UTC) or time of the period that has to be complete"
+	FollowHelp = "New file for the next policy: follow the changes of nodes that the earlier nodes have signed"
+	// RequireCompleteHelp describes a flag that the scheduled jobs of release 1.11 have.
+	RequireCompleteHelp = "No effect: an incomplete export always gives exit code 3"
 )
 
-// ExportersPeriodNote is what both commands say if Report.IsExportersPeriod is true.
-const ExportersPeriodNote = "the exporter has chosen the period: give --from and --to to check your own"
-
-// FollowHelp describes --follow.
-const FollowHelp = "New file for the next policy: follow the changes of nodes that operators have approved and the old nodes have signed"
+// The exit codes that only verdicts about the log have. Both programs use them.
+const (
+	ExitIncomplete = 3 // for ErrIncomplete
+	ExitNotChecked = 7 // for ErrNotChecked
+)
 
 // DefineOptions tells a program of each option but the policy, the format and --require-complete.
 func (v *VerifyCommand) DefineOptions(define func(field *string, name, defaultValue, help string)) {
 	define(&v.Since, "since", "", SinceHelp)
-	define(&v.Period.From, "from", "", "First index, day (UTC) or time of the period that has to be complete")
-	define(&v.Period.To, "to", "", "Last index, day (UTC) or time of the period that has to be complete")
-	define(&v.MaxAge, "max-age", "", "With --require-complete: maximum age of the export's last entry, such as 26h")
+	define(&v.Period.From, "from", "", FromHelp)
+	define(&v.Period.To, "to", "", ToHelp)
+	define(&v.MaxAge, "max-age", "", MaxAgeHelp)
 	define(&v.SignIns, "sign-ins", "", "Tenant whose sign-ins to count: those with passkeys, and a list of the others")
 	define(&v.Follow, "follow", "", FollowHelp)
 	define(&v.Tokens, "tokens", "",
@@ -75,35 +75,12 @@ func (v *VerifyCommand) DefineOptions(define func(field *string, name, defaultVa
 
 // CheckFlags reports the mistakes of a command line.
 func (v VerifyCommand) CheckFlags() error {
-	_, err := v.parseDemand()
+	_, err := ParseMaxAge(v.MaxAge, v.Period)
 	return err
 }
 
-func (v VerifyCommand) parseDemand() (demand, error) {
-	d := demand{period: v.Period, isStrict: v.RequireComplete, now: time.Now()}
-	if _, _, err := parseRange(v.Period.From, v.Period.To); err != nil {
-		return d, err
-	}
-
-	switch {
-	case v.RequireComplete && v.MaxAge == "" && v.Period.To == "":
-		return d, errors.New("--require-complete needs --to or --max-age: otherwise, an old export would pass")
-	case v.MaxAge == "":
-		return d, nil
-	case !v.RequireComplete:
-		return d, errors.New("--max-age needs --require-complete")
-	}
-
-	maxAge, err := time.ParseDuration(v.MaxAge)
-	if err != nil || maxAge <= 0 {
-		return d, fmt.Errorf("--max-age %q must be a positive time in hours or minutes, such as 26h or 30m", v.MaxAge)
-	}
-	d.maxAge = maxAge
-	return d, nil
-}
-
 // Run writes a report to out: what the export shows, or, as JSON, where it is wrong. It answers an error for which Refused
-// is true when the export must not be believed, and ErrIncomplete if it doesn't satisfy RequireComplete.
+// is true when the export must not be believed, and otherwise that of Report.Check.
 func (v VerifyCommand) Run(ctx context.Context, out io.Writer, progress func(done, total int64)) (err error) {
 	out = &escapingWriter{to: out}
 	r, err := v.verify(ctx, progress)
@@ -112,18 +89,15 @@ func (v VerifyCommand) Run(ctx context.Context, out io.Writer, progress func(don
 	}
 	defer r.Close()
 
-	if r.IsExportersPeriod {
-		r.Notes = append(r.Notes, ExportersPeriodNote)
-	}
 	write := r.WriteText
 	if v.JSON {
 		write = r.WriteJSON
 	}
-	return errors.Join(write(out), r.Tokens.judgeKeptTokens(), r.checkComplete())
+	return errors.Join(write(out), r.Check())
 }
 
 func (v VerifyCommand) verify(ctx context.Context, progress func(done, total int64)) (*Report, error) {
-	demand, err := v.parseDemand()
+	maxAge, err := ParseMaxAge(v.MaxAge, v.Period)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +118,7 @@ func (v VerifyCommand) verify(ctx context.Context, progress func(done, total int
 		return nil, err
 	}
 	trust.Progress, trust.SignIns, trust.tokens = progress, v.SignIns, tokens
-	trust.demand = demand
+	trust.demand = &demand{v.Period, maxAge}
 	r, err := Verify(ctx, e, trust.Options)
 	if err != nil {
 		return nil, err

@@ -9,14 +9,37 @@ import (
 	"time"
 )
 
-// demand is what an auditor expects of one export. The zero value accepts the period that the exporter has chosen.
+// demand is what an auditor expects of a copy of the log. The exporter has no say in it.
 type demand struct {
+	// period can have open ends. An open start is the earlier checkpoint or the log's first entry, and an open end is
+	// the copy's checkpoint.
 	period Asked
-	// isStrict gives the exporter no say: an open start is the earlier checkpoint or the log's first entry, and an open
-	// end is the export's checkpoint.
-	isStrict bool
-	maxAge   time.Duration // of the export's last entry; 0: any
-	now      time.Time
+	maxAge time.Duration // of the copy's last entry; 0: any
+}
+
+// DefaultMaxAge is how old a copy's last entry may be if the period has no end. A daily export is within it.
+const DefaultMaxAge = 26 * time.Hour
+
+// MaxAgeHelp describes --max-age.
+const MaxAgeHelp = "Maximum age of the last entry, such as 1h (default: 26h, or no limit with --to)"
+
+// ParseMaxAge checks an auditor's period, and returns the maximum age that --max-age gives it. 0 means any age.
+func ParseMaxAge(text string, period Asked) (time.Duration, error) {
+	if _, _, err := parseRange(period.From, period.To); err != nil {
+		return 0, err
+	}
+	if text == "" && period.To == "" {
+		return DefaultMaxAge, nil
+	}
+	if text == "" {
+		return 0, nil
+	}
+
+	maxAge, err := time.ParseDuration(text)
+	if err != nil || maxAge <= 0 {
+		return 0, fmt.Errorf("--max-age %q must be a positive time in hours or minutes, such as 26h or 30m", text)
+	}
+	return maxAge, nil
 }
 
 // maxClockLead is how far an export's last entry may be in the auditor's future. Without a limit, an export from nodes
@@ -26,10 +49,6 @@ const maxClockLead = time.Hour
 // resolvePeriod fills the open ends of the auditor's period. sinceEnd is the index after the earlier checkpoint, or
 // noIndex.
 func (d demand) resolvePeriod(m *Manifest, sinceEnd int64) Asked {
-	if !d.isStrict {
-		return fillOpenEnds(d.period, Asked{From: m.findStartAfter(sinceEnd), To: m.Asked.To})
-	}
-
 	period := d.period
 	if period.From == "" && sinceEnd != noIndex {
 		period.From = strconv.FormatInt(sinceEnd, 10)
@@ -56,7 +75,7 @@ func fillOpenEnds(period, other Asked) Asked {
 // the signatures of P-256 keys have none.
 func (d demand) findStaleGaps(last Mark, sinceEnd int64) []Gap {
 	var text string
-	switch age := d.now.Sub(last.Time); {
+	switch age := time.Since(last.Time); {
 	case d.maxAge == 0:
 		return nil
 	case last.Index < sinceEnd:
@@ -74,18 +93,50 @@ func (d demand) findStaleGaps(last Mark, sinceEnd int64) []Gap {
 	return []Gap{{Kind: GapStale, After: &last, Text: text}}
 }
 
-// ErrIncomplete says that an export is genuine, but isn't complete or isn't fresh, although the auditor requires that.
-var ErrIncomplete = errors.New("the export is genuine, but incomplete")
+// ErrIncomplete says that a copy of the log is genuine, but isn't complete or isn't fresh.
+var ErrIncomplete = errors.New("the copy of the log is genuine, but incomplete")
 
-// checkComplete returns ErrIncomplete, with the gaps, if the auditor requires a complete export and this isn't one.
-func (r *Report) checkComplete() error {
-	if r.Complete || !r.mustBeComplete {
-		return nil
-	}
+// ErrNotChecked says that a copy of the log is genuine and complete, but that something else which the auditor has
+// asked for couldn't be judged.
+var ErrNotChecked = errors.New("not checked")
 
+// Explain says in sentences what the copy lacks, and which period it does cover.
+func (v *Verdict) Explain() string {
 	var texts []string
-	for _, gap := range r.Gaps {
+	for _, gap := range v.Gaps {
 		texts = append(texts, gap.Text)
 	}
-	return fmt.Errorf("%w. %s", ErrIncomplete, strings.Join(texts, " "))
+	if v.Covers != nil {
+		texts = append(texts, v.Covers.Text)
+	}
+	return strings.Join(texts, " ")
+}
+
+// Check returns ErrIncomplete with its explanation, unless the copy is complete.
+func (v *Verdict) Check() error {
+	if v.Complete {
+		return nil
+	}
+	return &IncompleteError{*v}
+}
+
+// IncompleteError is ErrIncomplete with its verdict.
+type IncompleteError struct{ Verdict }
+
+func (e *IncompleteError) Error() string { return fmt.Sprintf("%v. %s", ErrIncomplete, e.Explain()) }
+
+func (e *IncompleteError) Unwrap() error { return ErrIncomplete }
+
+// Check returns nil if the answer to all that the auditor has asked is yes. Otherwise, it returns the gravest reason:
+// an error for which Refused is true, ErrIncomplete, or ErrNotChecked.
+func (r *Report) Check() error {
+	return cmp.Or(r.Tokens.CheckNoneIsWrong(), r.Verdict.Check(), r.Tokens.checkAllKeptAreCompared(), r.checkSince())
+}
+
+func (r *Report) checkSince() error {
+	if r.Since == nil || r.Since.Lost == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: a restore has lost entries of the earlier checkpoint, so it proves nothing. "+
+		"Give --since an export from before the backup", ErrNotChecked)
 }

@@ -89,6 +89,7 @@ func readTrust(files TrustFiles, follow func(*Trust) error) (t *Trust, err error
 			break
 		}
 	}
+	t.sinceEntriesEnd = readEndOfEntries(files.Since)
 	return t, err
 }
 

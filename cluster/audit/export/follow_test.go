@@ -99,7 +99,7 @@ func TestFollowingNeedsOperatorsAndTheOldMajority(t *testing.T) {
 			failIfError(t, errors.Join(err, os.WriteFile("first", first, 0o600)))
 			signers, _ := makeNodes(t, c.signers)
 			exportSignedBy(t, signers, c.removed, makeReceipts(t, c.changes))
-			err = export.VerifyCommand{Path: "log.tar", Policy: "first", Follow: "next"}.Run(t.Context(), &bytes.Buffer{}, nil)
+			err = export.VerifyCommand{Path: "log.tar", Policy: "first", Follow: "next", MaxAge: anyAge}.Run(t.Context(), &bytes.Buffer{}, nil)
 			next, _ := os.ReadFile("next")
 			if c.refusal != "" && (!export.Refused(err) || !strings.Contains(err.Error(), c.refusal) || next != nil) {
 				t.Errorf("%v, want the refusal %q; the next policy:\n%s", err, c.refusal, next)
@@ -131,7 +131,7 @@ func TestFollowingReplacesNoOtherFile(t *testing.T) {
 	signers, _ := makeNodes(t, "12")
 	exportSignedBy(t, signers, "n3", makeReceipts(t, "123-3/12"))
 	for _, c := range [][2]string{{"first", "exists already"}, {"log.tar", "exists already"}, {"next", "<nil>"}, {"next", "<nil>"}} {
-		err := export.VerifyCommand{Path: "log.tar", Policy: "first", Follow: c[0]}.Run(t.Context(), &bytes.Buffer{}, nil)
+		err := export.VerifyCommand{Path: "log.tar", Policy: "first", Follow: c[0], MaxAge: anyAge}.Run(t.Context(), &bytes.Buffer{}, nil)
 		if !strings.Contains(fmt.Sprint(err), c[1]) {
 			t.Errorf("--follow %s: %v, want %s", c[0], err, c[1])
 		}

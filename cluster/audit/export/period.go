@@ -14,8 +14,9 @@ import (
 type periodReader struct {
 	*Report
 	options  Options
-	own      Asked // the ends of the period that the auditor has chosen
-	sinceEnd int64 // the index after the earlier checkpoint, or noIndex
+	own      demand // the auditor's
+	sinceEnd int64  // the index after the last audit's entries, or noIndex
+	claimed  Asked  // the exporter's period, if there is only one export
 	from, to rangeBound
 	end      int64 // the index from which the current export's entries are ignored
 
@@ -114,25 +115,11 @@ func (p *periodReader) isContinuedBy(origin string, e *audit.Entry) bool {
 
 // finishPeriod completes the report, and gives the verdict.
 func (p *periodReader) finishPeriod(ofNewest *checker, took time.Duration) error {
-	demand := p.options.demand
-	isExportsStart := p.own.From == "" && !demand.isStrict
-	isExportsEnd := p.own.To == "" && !demand.isStrict
-
-	// An export that begins where the nodes' log begins had no other choice. Its reader must hear of the deletion.
-	from := p.from
-	if isExportsStart && from.kind == boundIndex && slices.Contains(p.coverage.deletions, from.index) {
-		from = rangeBound{kind: boundOpen}
-	}
-	p.Verdict = p.coverage.judge(from, p.to)
+	p.Verdict = p.coverage.judge(p.from, p.to)
 	if err := p.explainEntriesAfterSince(); err != nil {
 		return err
 	}
-	p.Gaps = append(p.Gaps, demand.findStaleGaps(p.coverage.LastEntry(), p.sinceEnd)...)
-	p.Complete, p.mustBeComplete = len(p.Gaps) == 0, demand.isStrict
-
-	mayLackStart := isExportsStart && from.kind != boundOpen && p.From > 0 && p.sinceEnd == noIndex
-	mayLackEnd := isExportsEnd && p.to.kind != boundOpen
-	p.IsExportersPeriod = mayLackStart || mayLackEnd
+	p.coverage.finishVerdict(&p.Verdict, p.own.findStaleGaps(p.coverage.LastEntry(), p.sinceEnd), p.claimed)
 
 	hasUnsignedEnd := slices.ContainsFunc(p.Gaps, func(g Gap) bool { return g.Kind == GapUnsignedEnd })
 	if p.LogEnds = hasUnsignedEnd && p.to.kind != boundOpen; hasUnsignedEnd {

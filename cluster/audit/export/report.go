@@ -39,16 +39,12 @@ type Report struct {
 	SignIns     *SignInReport `json:"sign_ins,omitempty"`  // if Options.SignIns names a tenant
 	Followed    *FollowReport `json:"followed,omitempty"`  // if TrustFiles.Follow names a file
 	Tokens      *TokenReport  `json:"id_tokens,omitempty"` // if they were followed, and there are any
-	// IsExportersPeriod says that the exporter has chosen an end of the period, and so could leave entries out.
-	IsExportersPeriod bool `json:"-"`
 	// AfterSince counts the entries between the earlier checkpoint and the first entry of the range.
 	AfterSince int64 `json:"-"`
 	// ReachesTo is the time of the log's last entry, if the log ends in the range.
 	ReachesTo string `json:"-"`
 	// Notes say where the export was found, and which hidden files were ignored.
 	Notes []string `json:"notes,omitempty"`
-
-	mustBeComplete bool // the auditor requires it
 
 	coverage     Coverage
 	mostUsedKeys []Total // of the keys, the most used first
@@ -331,7 +327,7 @@ func (r *Report) WriteJSON(to io.Writer) error {
 		return err
 	}
 	w := bufio.NewWriter(to)
-	isOK := r.Tokens.judgeKeptTokens() == nil && r.checkComplete() == nil
+	isOK := r.Check() == nil
 	fmt.Fprintf(w, "{\n  \"ok\": %t,%s", isOK, strings.TrimSuffix(strings.TrimPrefix(string(head), "{"), "\n}"))
 	type total struct {
 		Operation *string `json:"operation,omitempty"`

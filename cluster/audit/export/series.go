@@ -23,8 +23,6 @@ type Series struct {
 	policies []*audit.Policy // the auditor's, and each that it was followed to
 	prover   *prover         // nil for one export, and before ReadTrust
 	sinceEnd int64           // the index after the earlier checkpoint; noIndex without one, and before ReadTrust
-
-	isInFolder bool // an export was found in a folder, rather than named
 }
 
 // OpenSeries opens exports in any order. Each path is something that Open takes, or a folder or container with several
@@ -56,6 +54,9 @@ func OpenSeries(ctx context.Context, paths []string, say func(format string, arg
 			return nil, fileFault("", m.name, "it is an export of %s, and %s is one of %s: give exports of one log",
 				m.manifest.TrustDomain, newest.name, newest.manifest.TrustDomain)
 		}
+	}
+	for _, m := range s.members[1:] {
+		m.proposed = nil // only the newest is needed
 	}
 	s.traceHistory()
 	return s, nil
@@ -89,7 +90,6 @@ func (s *Series) addExports(u *unpacker, path string, depth int) error {
 	}
 
 	e.notes = l.notes
-	s.isInFolder = s.isInFolder || e.path != path && filepath.Dir(e.path) == filepath.Clean(path)
 	m := &seriesMember{name: filepath.Base(path), path: e.path, opened: e}
 	if len(s.members) > 0 { // a single export stays open, because it may come from a pipe
 		s.members[len(s.members)-1].close()
@@ -99,7 +99,7 @@ func (s *Series) addExports(u *unpacker, path string, depth int) error {
 	if err := e.readDescription(); err != nil {
 		return m.nameError(err)
 	}
-	m.manifest, m.deletedBefore = e.manifest, findDeletion(e.proposed)
+	m.manifest, m.proposed, m.deletedBefore = e.manifest, e.proposed, findDeletion(e.proposed)
 	m.corrections = audit.FindClockCorrections(e.proposed)
 	return nil
 }
@@ -135,47 +135,45 @@ func (s *Series) traceHistory() {
 // Len returns the number of exports.
 func (s *Series) Len() int { return len(s.members) }
 
-// ResolvePeriod fills the open ends of a period with those that the exports were made for. A collection of exports has
-// an open start instead of an index: that index is only where a keeper continued, so the exports before it are missing.
-// After ReadTrust, an open start is no later than the end of the earlier checkpoint.
+// ResolvePeriod fills the open ends of a period. It begins with the log's first entry or, after ReadTrust, with the end
+// of the earlier checkpoint. It ends with the newest export's checkpoint.
 func (s *Series) ResolvePeriod(asked Asked) Asked {
-	first := slices.MinFunc(s.members, func(a, b *seriesMember) int { return cmp.Compare(a.manifest.From, b.manifest.From) })
-	last := slices.MaxFunc(s.members, func(a, b *seriesMember) int { return cmp.Compare(a.to, b.to) })
-
-	start := first.manifest.findStartAfter(s.sinceEnd)
-	bound, _, _ := parseRange(first.manifest.Asked.From, "") // the manifest was validated
-	if isCollection := s.Len() > 1 || s.isInFolder; isCollection && bound.kind == boundIndex && bound.index > 0 {
-		start = ""
-	}
-	return fillOpenEnds(asked, Asked{From: start, To: last.manifest.Asked.To})
+	return demand{period: asked}.resolvePeriod(s.members[0].manifest, s.sinceEnd)
 }
 
 // ReadTrust reads the auditor's files, checks the newest checkpoint, and compares the other exports' with it.
 // It follows changes of signers through all exports, because a later export lacks the changes that were deleted.
 func (s *Series) ReadTrust(files TrustFiles) (*Trust, error) {
-	t, err := readTrust(files, func(t *Trust) error {
-		if s.Len() == 1 {
-			return t.followChanges(s.members[0].opened)
-		}
-		for _, m := range slices.Backward(s.members) {
-			if err := m.use(t.followChanges); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	t, err := readTrust(files, s.followChanges)
 	if err != nil {
 		return nil, err
 	}
+	return t, s.adoptTrust(t)
+}
 
+// followChanges moves a policy along the changes of signers in all exports.
+func (s *Series) followChanges(t *Trust) error {
+	if s.Len() == 1 {
+		return t.followChanges(s.members[0].opened)
+	}
+	for _, m := range slices.Backward(s.members) {
+		if err := m.use(t.followChanges); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adoptTrust checks the newest checkpoint, and compares the other exports' with it.
+func (s *Series) adoptTrust(t *Trust) (err error) {
 	s.policies = t.policies
 	if s.Len() > 1 {
 		err = t.followed.explainRefusal(s.linkMembers())
 	}
 	if err == nil {
-		s.sinceEnd = s.findSinceEnd(t.Since)
+		s.sinceEnd = t.findEndOfLastAudit(s.findSinceEnd(t.Since))
 	}
-	return t, err
+	return err
 }
 
 // ErrLostReceipt says that a receipt can't be proved, because a restore has lost the entry that it names.

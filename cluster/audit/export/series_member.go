@@ -16,7 +16,8 @@ type seriesMember struct {
 	name, path    string
 	opened        *Export // nil: it is closed
 	manifest      *Manifest
-	deletedBefore int64 // see deletionComment
+	proposed      []byte // the export's own policy, which nobody has signed
+	deletedBefore int64  // see deletionComment
 	corrections   []audit.ClockCorrection
 
 	from, to int64 // the indices of its entries that the series can use, from `from` to before `to`

@@ -15,7 +15,7 @@ func TestFolderWithoutItsFirstExportsIsIncomplete(t *testing.T) {
 	f.expect(export.Asked{}, "1 gaps [{Kind:deleted")
 	f.expect(fromIndex(668), "0 gaps")
 
-	if alone, _, err := f.read(export.Asked{}, path); err != nil || !alone.Complete {
-		t.Errorf("an export that is named alone isn't judged by its own period: %+v, %v", alone, err)
+	if alone, _, err := f.read(export.Asked{}, path); err != nil || alone.Complete {
+		t.Errorf("an export that is named alone is judged by its own period: %+v, %v", alone, err)
 	}
 }

@@ -152,7 +152,7 @@ func TestPeriodIsIncompleteIfItTouchesTheTimeThatARestoreLost(t *testing.T) {
 		path := f.add(moment, periodOf(c.from, c.to))
 		verified, err := verify(t, path, export.Options{Policy: policyOf(t, moment.makeLog(t))})
 		failIfError(t, err)
-		reported, _, err := f.read(export.Asked{}, path)
+		reported, _, err := f.read(periodOf(c.from, c.to), path)
 		failIfError(t, err)
 
 		for _, v := range []export.Verdict{verified.Verdict, reported.Verdict} {
@@ -291,7 +291,7 @@ func TestDeletionIsNamedUntilKeptExportsFillIt(t *testing.T) {
 	f.expect(export.Asked{}, "add the exports in between")
 
 	f.add(logMoment{size: 65_900}, fromIndex(300))
-	f.expect(export.Asked{}, "66000 entries, 0 gaps")
+	f.expect(export.Asked{}, "65700 entries, 0 gaps") // those after the earlier export
 	f.Since = newAuditorsFolder(t).add(logMoment{size: 300, rewritten: 299}, export.Asked{})
 	f.expect(export.Asked{}, "refused: the earlier checkpoint: its tree 2026 contradicts")
 }

@@ -23,7 +23,10 @@ func (s *Series) Verify(ctx context.Context, asked Asked, o Options) (_ *Report,
 	if err != nil {
 		return nil, err
 	}
-	p.own, p.sinceEnd = asked, s.sinceEnd
+	p.own, p.sinceEnd = demand{asked, o.MaxAge}, s.sinceEnd
+	if s.Len() == 1 {
+		p.claimed = newest.manifest.Asked
+	}
 	defer func() {
 		if err != nil {
 			p.Close()

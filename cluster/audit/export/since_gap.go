@@ -3,16 +3,39 @@ package export
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"strongroom.internal/cluster/audit"
 )
 
-// An earlier checkpoint says where the last audit has ended. Unless the auditor chooses a start, the period includes
-// all entries after it, wherever the export begins.
+// An earlier export or checkpoint says where the last audit has ended. Unless the auditor chooses a start, the period
+// includes all entries after it, wherever the export begins.
 
 // noIndex stands for the end of an earlier checkpoint if there is none.
 const noIndex = -1
+
+// readEndOfEntries returns the index after an export's range, or nil if the file is only a checkpoint.
+func readEndOfEntries(path string) *int64 {
+	e, err := Open(path)
+	if err != nil {
+		return nil
+	}
+	defer e.Close()
+
+	m, err := e.Manifest()
+	if err != nil {
+		return nil
+	}
+	return &m.To
+}
+
+// findEndOfLastAudit returns the index of the first entry that the last audit hasn't seen, or noIndex. An export of a
+// quarter is made some days later, so its entries end before its checkpoint does.
+func (o *Options) findEndOfLastAudit(afterCheckpoint int64) int64 {
+	if afterCheckpoint == noIndex || o.sinceEntriesEnd == nil {
+		return afterCheckpoint
+	}
+	return max(min(afterCheckpoint, *o.sinceEntriesEnd), 0)
+}
 
 // findIndexAfter returns the index of the first entry that an earlier checkpoint doesn't cover, or noIndex. trees has
 // the names and sizes of the log's newest trees, and logEnd is the index after them. If a restore has lost the end of
@@ -62,14 +85,6 @@ func (s *Series) findSinceEnd(earlier *audit.SignedHead) int64 {
 	return findIndexAfter(earlier, trees, newest.manifest.endIndex())
 }
 
-// findStartAfter returns the start that the exporter has chosen, or the earlier checkpoint's end if that is before it.
-func (m *Manifest) findStartAfter(sinceEnd int64) string {
-	if sinceEnd != noIndex && sinceEnd < m.From {
-		return strconv.FormatInt(sinceEnd, 10)
-	}
-	return m.Asked.From
-}
-
 // explainEntriesAfterSince says so if the period's entries begin later than the earlier checkpoint ends.
 func (p *periodReader) explainEntriesAfterSince() error {
 	if p.sinceEnd == noIndex || p.From <= p.sinceEnd {
@@ -78,14 +93,14 @@ func (p *periodReader) explainEntriesAfterSince() error {
 
 	p.AfterSince = p.From - p.sinceEnd
 	switch {
-	case p.own.From != "":
-		p.Notes = append(p.Notes, fmt.Sprintf("the entries %d to %d follow the earlier checkpoint, "+
+	case p.own.period.From != "":
+		p.Notes = append(p.Notes, fmt.Sprintf("the entries %d to %d follow the earlier copy, "+
 			"and aren't covered here", p.sinceEnd, p.From-1))
 	case p.Complete: // only the manifest of an export that wasn't needed, and so wasn't verified, can do that
-		return fileFault("", manifestName, "an export claims to continue the earlier checkpoint, which ends with "+
+		return fileFault("", manifestName, "an export claims to continue the earlier copy, which ends with "+
 			"entry %d, but its period begins with entry %d", p.sinceEnd-1, p.From)
 	case p.Gaps[0].After == nil && p.Gaps[0].Before != nil:
-		p.Gaps[0].Text = fmt.Sprintf("This copy begins after the earlier checkpoint, which ends with entry %d. %s",
+		p.Gaps[0].Text = fmt.Sprintf("This copy begins after the earlier one, which ends with entry %d. %s",
 			p.sinceEnd-1, p.Gaps[0].Text)
 	}
 	return nil

@@ -27,14 +27,15 @@ func TestPeriodIncludesAllEntriesAfterTheEarlierCheckpoint(t *testing.T) {
 		wantComplete bool
 		wantFrom     int64
 	}{
-		{"an overlap", []export.Asked{periodOf(290, 500)}, export.Asked{}, true, 290},
+		{"an overlap", []export.Asked{periodOf(290, 500)}, export.Asked{To: "500"}, true, 300},
+		{"an early end", []export.Asked{periodOf(290, 500)}, export.Asked{}, false, 300},
 		{"no overlap", []export.Asked{fromIndex(300)}, export.Asked{}, true, 300},
 		{"one entry is missing", []export.Asked{fromIndex(301)}, export.Asked{}, false, 301},
-		{"one entry is only beside the range", []export.Asked{periodOf(301, 500)}, export.Asked{}, true, 300},
+		{"one entry is only beside the range", []export.Asked{periodOf(301, 500)}, export.Asked{To: "500"}, true, 300},
 		{"the auditor excludes the gap", []export.Asked{fromIndex(400)}, fromIndex(400), true, 400},
 		{"the auditor excludes a part of it", []export.Asked{fromIndex(400)}, fromIndex(399), false, 400},
 		{"the auditor chooses only the end", []export.Asked{fromIndex(400)}, export.Asked{To: "500"}, false, 400},
-		{"a series", []export.Asked{periodOf(300, 400), periodOf(401, 500)}, export.Asked{}, true, 300},
+		{"a series", []export.Asked{periodOf(300, 400), periodOf(401, 500)}, export.Asked{To: "500"}, true, 300},
 		{"a late series", []export.Asked{periodOf(310, 400), periodOf(401, 500)}, export.Asked{}, false, 309},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -66,11 +67,24 @@ func TestRestoreCountsOnlyAfterTheEarlierCheckpoint(t *testing.T) {
 		f.keepAsSince(test.earlier)
 		verify := export.VerifyCommand{
 			Path: f.add(logMoment{size: 900, isRestored: true}, export.Asked{}), Policy: f.Policy, Since: f.Since,
-			Period: export.Asked{To: "899"}, RequireComplete: true,
+			Period: export.Asked{To: "899"},
 		}
 
 		if err := verify.Run(t.Context(), io.Discard, nil); !errors.Is(err, test.want) {
 			t.Errorf("since %+v, the result is %v, want %v", test.earlier, err, test.want)
+		}
+	}
+}
+
+func TestPeriodBeginsWhereTheEarlierExportsEntriesEnd(t *testing.T) {
+	for from, wantComplete := range map[int64]bool{201: true, 300: false} {
+		f := newAuditorsFolder(t)
+		f.Since = newAuditorsFolder(t).add(logMoment{size: 300}, export.Asked{To: "200"}) // it was made after its period
+
+		r, _, err := f.read(export.Asked{}, f.add(logMoment{size: 600}, fromIndex(from)))
+		failIfError(t, err)
+		if r.Complete != wantComplete || r.From != from {
+			t.Errorf("an export from %d on is read from %d on, with the gaps %+v", from, r.From, r.Gaps)
 		}
 	}
 }

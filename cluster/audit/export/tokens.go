@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -215,17 +216,22 @@ func (k *keptToken) judgeWithoutEntry(coverage *Coverage) tokenVerdict {
 	return uncheckedToken("it has no entry here, but the export doesn't cover the five minutes before and after it")
 }
 
-// judgeKeptTokens is nil without a file of tokens: the verdict is then about the export alone.
-func (r *TokenReport) judgeKeptTokens() error {
-	switch {
-	case r == nil || r.path == "":
+// CheckNoneIsWrong returns a *Fault if a logged or a kept ID token has no valid sign-in. r can be nil.
+func (r *TokenReport) CheckNoneIsWrong() error {
+	if r == nil || r.Wrong == 0 {
 		return nil
-	case r.Wrong > 0:
-		first := r.Findings[0]
-		return fileFault("", r.path, "wrong ID tokens: %d; the first is %q in %s: %s", r.Wrong, first.ID, first.Where, first.Why)
-	case r.NotCompared > 0:
-		return fmt.Errorf("%s: ID tokens that were not checked: %d; the first is in %s, %s",
-			r.path, r.NotCompared, r.Findings[0].Where, r.Findings[0].Why)
 	}
-	return nil
+
+	first := r.Findings[0]
+	return fileFault("", cmp.Or(r.path, "the log"), "wrong ID tokens: %d; the first is %q in %s: %s",
+		r.Wrong, first.ID, first.Where, first.Why)
+}
+
+// checkAllKeptAreCompared returns ErrNotChecked if the export can't judge a kept token. r can be nil.
+func (r *TokenReport) checkAllKeptAreCompared() error {
+	if r == nil || r.NotCompared == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: ID tokens that were %w: %d; the first is in %s, %s",
+		r.path, ErrNotChecked, r.NotCompared, r.Findings[0].Where, r.Findings[0].Why)
 }

@@ -16,6 +16,9 @@ import (
 	"strongroom.internal/cluster/audit/export"
 )
 
+// anyAge lets a made-up log pass as a fresh one.
+const anyAge = "876000h"
+
 // The entries here are those of feature level 6. Tests with a real portal cover the newer ones.
 func TestKeptTokensNeverAgreeWithOlderEntries(t *testing.T) {
 	t.Chdir(t.TempDir())
@@ -65,7 +68,7 @@ func TestKeptTokensNeverAgreeWithOlderEntries(t *testing.T) {
 	} {
 		failIfError(t, os.WriteFile("kept", []byte(c.file), 0o600))
 		var out bytes.Buffer
-		err := export.VerifyCommand{Path: "log.tar", Policy: "policy", Tokens: "kept", JSON: true}.Run(t.Context(), &out, nil)
+		err := export.VerifyCommand{Path: "log.tar", Policy: "policy", Tokens: "kept", MaxAge: anyAge, JSON: true}.Run(t.Context(), &out, nil)
 		said := fmt.Sprint(&out, err)
 		if !strings.Contains(said, c.want) || export.Refused(err) != c.isRefused || err == nil ||
 			strings.Contains(said, ".eyJ") {

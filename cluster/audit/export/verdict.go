@@ -2,7 +2,9 @@ package export
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +15,14 @@ import (
 type Verdict struct {
 	Complete bool  `json:"complete"`
 	Gaps     []Gap `json:"gaps"` // the oldest first, then those of the kinds GapClock and GapStale
+	// Covers is a period for which an incomplete copy is complete; nil if there is none.
+	Covers *Covered `json:"covers,omitempty"`
+}
+
+// Covered is a period for which a copy of the log is complete.
+type Covered struct {
+	Asked
+	Text string `json:"text"` // the same in sentences, with advice
 }
 
 // Coverage records which entries a copy of the log has, and gives the verdict on any period. Exports, reports and the
@@ -91,15 +101,57 @@ func (c *Coverage) UnbrokenFrom() (first Mark) {
 }
 
 // Judge gives the verdict on a period. An open start is the log's first entry, and an open end is the copy's last one.
+// That entry may be at most maxAge old, unless maxAge is 0.
 //
 // Times never run backwards in the log. So whatever the copy lacks between two of its entries has happened between
 // their times, and a period is complete only if it touches no such interval.
-func (c *Coverage) Judge(period Asked) (Verdict, error) {
+func (c *Coverage) Judge(period Asked, maxAge time.Duration) (Verdict, error) {
 	from, to, err := parseRange(period.From, period.To)
 	if err != nil {
 		return Verdict{}, err
 	}
-	return c.judge(from, to), nil
+
+	verdict := c.judge(from, to)
+	c.finishVerdict(&verdict, demand{maxAge: maxAge}.findStaleGaps(c.LastEntry(), noIndex), Asked{})
+	return verdict, nil
+}
+
+// finishVerdict adds the gaps of a stale copy to a verdict. If that is incomplete, it also says what is covered.
+// claimed is the period that the exporter has named, if any.
+func (c *Coverage) finishVerdict(verdict *Verdict, stale []Gap, claimed Asked) {
+	verdict.Gaps = append(verdict.Gaps, stale...)
+	verdict.Complete = len(verdict.Gaps) == 0
+	if !verdict.Complete {
+		verdict.Covers = c.findCoveredPeriod(claimed)
+	}
+}
+
+// findCoveredPeriod returns the claimed period if that is complete, or else the longest run of entries if that is.
+func (c *Coverage) findCoveredPeriod(claimed Asked) *Covered {
+	const text = "This copy is complete from %s to %s. If that is the period that you audit, give only --from %s --to %s."
+	if claimed.From != "" && claimed.To != "" && c.isComplete(claimed) {
+		return &Covered{claimed, fmt.Sprintf(text, claimed.From, claimed.To, claimed.From, claimed.To)}
+	}
+	if len(c.spans) == 0 {
+		return nil
+	}
+
+	longest := slices.MaxFunc(c.spans, func(a, b span) int {
+		return cmp.Compare(a.last.Index-a.first.Index, b.last.Index-b.first.Index)
+	})
+	if longest.isRestored { // the lost entries begin at the index of the restore's own
+		longest.first.Index++
+	}
+	run := Asked{From: strconv.FormatInt(longest.first.Index, 10), To: strconv.FormatInt(longest.last.Index, 10)}
+	if !c.isComplete(run) {
+		return nil
+	}
+	return &Covered{run, fmt.Sprintf(text, longest.first, longest.last, run.From, run.To)}
+}
+
+func (c *Coverage) isComplete(period Asked) bool {
+	from, to, err := parseRange(period.From, period.To)
+	return err == nil && c.judge(from, to).Complete
 }
 
 func (c *Coverage) judge(from, to rangeBound) Verdict {

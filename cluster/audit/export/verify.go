@@ -40,9 +40,14 @@ type Options struct {
 	// ReadEarlier has a series also read the exports that lead up to the period without a gap, for Around.
 	ReadEarlier bool
 
-	demand   demand        // for the function Verify
+	// MaxAge is how old the last entry of a series may be; 0: any age.
+	MaxAge time.Duration
+
+	demand   *demand       // for the function Verify; nil: the period is the one that was exported
 	followed *FollowReport // nil: changes of signers aren't followed
 	tokens   *TokenReport  // with the kept tokens; nil: FollowTokens decides
+
+	sinceEntriesEnd *int64 // the index after the entries of the export that has Since; nil for a checkpoint alone
 
 	isProvedBySeries bool // the export's checkpoint needn't satisfy the policy: see Series.linkMembers
 }
@@ -54,12 +59,16 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 	if err := e.readDescription(); err != nil {
 		return nil, err
 	}
-	sinceEnd := e.manifest.findSinceEnd(o.Since)
-	p, err := newPeriodReader(e.manifest, o.demand.resolvePeriod(e.manifest, sinceEnd), o)
+	sinceEnd := o.findEndOfLastAudit(e.manifest.findSinceEnd(o.Since))
+	own := demand{period: e.manifest.Asked}
+	if o.demand != nil {
+		own = *o.demand
+	}
+	p, err := newPeriodReader(e.manifest, own.resolvePeriod(e.manifest, sinceEnd), o)
 	if err != nil {
 		return nil, err
 	}
-	p.own, p.sinceEnd = o.demand.period, sinceEnd
+	p.own, p.sinceEnd, p.claimed = own, sinceEnd, e.manifest.Asked
 	for _, t := range e.manifest.Trees {
 		p.coverage.AddTree(t.Name, t.First, t.Size)
 	}

@@ -1,9 +1,12 @@
 package setup
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/cluster/durable"
 )
 
@@ -41,5 +44,10 @@ func (s *installer) runDraftCheck(c draftCheck) error {
 	if err := writeFileOwnedBy(os.Geteuid(), 0o600, draft, c.text); err != nil {
 		return err
 	}
-	return s.runSubcommand(nil, nil, c.command, "check", "--config", draft)
+
+	err := s.runSubcommand(nil, nil, c.command, "check", "--config", draft)
+	if ended, hasEnded := errors.AsType[*exec.ExitError](err); hasEnded && ended.ExitCode() == term.ExitNotChecked {
+		return nil // it has found no fault, and has said what it couldn't check
+	}
+	return err
 }

@@ -10,12 +10,14 @@ const (
 	OK       = 0
 	Failure  = 1
 	Usage    = 2
-	NoQuorum = 3  // cluster status and health: no quorum, or a node is not ready
-	Refused  = 4  // the outcome is not accepted, done or sent; audit: the evidence is wrong
-	Differs  = 5  // connect plan: apply would change something
-	Problems = 6  // cluster status --strict: something needs attention
-	Fatal    = 70 // serve: the node must not continue (EX_SOFTWARE), as package engine ends it
-	Config   = 78 // serve: starting it again can't help (EX_CONFIG); for RestartPreventExitStatus=
+	NoQuorum = 3 // cluster status and health: no quorum, or a node is not ready
+	Refused  = 4 // the outcome is not accepted, done or sent; audit: the evidence is wrong
+	Differs  = 5 // connect plan: apply would change something
+	Problems = 6 // cluster status: a problem is critical or, with --strict, something needs attention
+	// NotChecked says that a check has found no fault, but couldn't judge something that its caller has asked for.
+	NotChecked = 7
+	Fatal      = 70 // serve: the node must not continue (EX_SOFTWARE), as package engine ends it
+	Config     = 78 // serve: starting it again can't help (EX_CONFIG); for RestartPreventExitStatus=
 )
 
 // codedError ends the program with a code of its own.

@@ -4,14 +4,15 @@ import "strongroom.internal/appliance/internal/base/exit"
 
 // Exit codes. Package exit says what each means.
 const (
-	ExitOK       = exit.OK
-	ExitFailure  = exit.Failure
-	ExitUsage    = exit.Usage
-	ExitNoQuorum = exit.NoQuorum
-	ExitRefused  = exit.Refused
-	ExitDiffers  = exit.Differs
-	ExitFatal    = exit.Fatal
-	ExitConfig   = exit.Config
+	ExitOK         = exit.OK
+	ExitFailure    = exit.Failure
+	ExitUsage      = exit.Usage
+	ExitNoQuorum   = exit.NoQuorum
+	ExitRefused    = exit.Refused
+	ExitDiffers    = exit.Differs
+	ExitNotChecked = exit.NotChecked
+	ExitFatal      = exit.Fatal
+	ExitConfig     = exit.Config
 )
 
 // WithExit makes an error that ends the program with one of the exit codes.

@@ -109,7 +109,9 @@ func (p *pairingRun) runCommand(ctx context.Context, args ...string) error {
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		p.takeLine(lines.Text())
 	}
-	if err := exit.FromChild(c.Wait()); err != nil {
+	err = exit.FromChild(c.Wait())
+	isBackupUnchecked := c.ProcessState.ExitCode() == exit.NotChecked // of config check; a node pairs without backups
+	if err != nil && !isBackupUnchecked {
 		return explainPairingFailure(err, p.view().progress)
 	}
 	return nil

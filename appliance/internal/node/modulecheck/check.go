@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
@@ -90,7 +91,8 @@ func kindOfReported(c *config.Config, r *pkcs11.Report) machine.ModuleKind {
 }
 
 // Judge rehearses a node on its module, and measures it. safe is the report of the safe's rehearsal, or nil. It
-// confines this process for good. If a trial has failed, it returns both the verdict and hsm.ErrUnfit.
+// confines this process for good. If a trial has failed, it returns both the verdict and hsm.ErrUnfit. If it
+// can't judge a mechanism, it returns both the verdict and an error with the exit code for that.
 func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict, error) {
 	if err := module.ConfineProcess(c); err != nil {
 		return nil, err
@@ -124,9 +126,13 @@ func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict
 
 	if len(node.NotChecked) > 0 || safe != nil && len(safe.NotChecked) > 0 {
 		v.RunsACluster = "unknown"
+		return v, errUncheckedMechanisms
 	}
 	return v, nil
 }
+
+var errUncheckedMechanisms = term.WithExit(term.ExitNotChecked,
+	errors.New("the module has passed its trials, but some of its mechanisms couldn't be checked for leaks"))
 
 // measureModule adds the estimate. For a token, that is also a trial, because nothing else uses many sessions at once.
 func (v *Verdict) measureModule(ctx context.Context, c *config.Config) (err error) {
