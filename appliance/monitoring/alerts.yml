@@ -508,7 +508,7 @@ groups:
         expr: strongroom_directory_troubles{kind="mass-departure"} > 0
         labels: {severity: critical}
         annotations:
-          summary: Many users seem to have left the directory's group, so directory sync offboards nobody.
+          summary: Many users have vanished from the directory's group, so directory sync waits before it offboards them.
           runbook: List them with `strongroom connect directory run --dry-run`. If they have left, run `strongroom connect directory run --allow-departures {{ $value }}`.
       - alert: StrongroomPersonHasTwoAccounts
         expr: strongroom_directory_troubles{kind="two-accounts"} > 0
@@ -521,8 +521,14 @@ groups:
         for: 1d
         labels: {severity: warning}
         annotations:
-          summary: Some users' accounts have no id, so they stay open when these users leave.
+          summary: Some users' accounts have no id, so they stay open if these users are deleted or leave the group.
           runbook: Run `strongroom connect directory list`. See "Link existing accounts" in directory-sync.md.
+      - alert: StrongroomLeaversUnconfirmed
+        expr: strongroom_directory_troubles{kind="unconfirmed-leavers"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Accounts with the names of disabled users still work, because they may be service accounts.
+          runbook: List them with `strongroom connect directory run --dry-run`. See "Accounts that aren't linked" in directory-sync.md.
       - alert: StrongroomInvitationsWait
         expr: max without (kind) (strongroom_directory_troubles{kind=~"mail-fails|uninvited"}) > 0
         for: 3h

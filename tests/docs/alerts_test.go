@@ -17,7 +17,7 @@ var (
 		"RequestsFail", "HandshakesRefused", "VerificationsSlow", "NodeRestarts", "ManyElections", "DiskFills",
 		"DiskFull", "ConnectorNotReady", "ConnectorDown", "SMSLimitReached", "PushesFail", "DirectoryServerDown",
 		"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "SyncFails", "MassDeparture", "PersonHasTwoAccounts",
-		"AccountsUnlinked", "InvitationsWait", "GroupOutdated", "ApplicationClosed", "ConnectorCertificateEnds",
+		"AccountsUnlinked", "LeaversUnconfirmed", "InvitationsWait", "GroupOutdated", "ApplicationClosed", "ConnectorCertificateEnds",
 		"CertificateExpired", "LogoutsFail", "ConnectorTaskFails", "ConnectorClockOff", "ConnectorNodesStale",
 	}
 )

@@ -25,8 +25,9 @@ func newDirectoryCommand(t *term.Terminal) *cobra.Command {
 		Use: "run", Short: "Run the directory sync once, or show what would be done",
 		Long: `It can run beside the service, or from cron. It renews the connector's key when that is a day old.
 
-If more than ten users, and more than a tenth of all, seem to have left, it suspends nobody, and exits with code 4.
-Then review them with --dry-run, and confirm their number with --allow-departures.`,
+If more than ten users, and more than a tenth of all, have vanished from the group, it doesn't suspend those, and exits
+with code 4. Then review them with --dry-run, and confirm their number with --allow-departures. The same goes for
+--allow-matches, and unlinked accounts whose namesakes were already disabled when the cluster was upgraded.`,
 		Example: "  strongroom connect directory run --dry-run\n  strongroom connect directory run --allow-departures 300",
 	}, func(ctx context.Context, s *dirsync.Synchroniser) error {
 		if dryRun {
@@ -37,7 +38,9 @@ Then review them with --dry-run, and confirm their number with --allow-departure
 	})
 	run.Flags().BoolVar(&dryRun, "dry-run", false, "Print what would be done, and change nothing")
 	run.Flags().IntVar(&options.AllowDepartures, "allow-departures", 0,
-		"Continue if at most this many users have left, even if that counts as a mass departure")
+		"Continue if at most this many users have vanished, even if that counts as a mass departure")
+	run.Flags().IntVar(&options.AllowMatches, "allow-matches", 0,
+		"Suspend the unlinked accounts that wait for a confirmation, if they are at most this many")
 	c := newConnectorCommand(t, connect.Directory)
 	c.AddCommand(run, withSynchroniser(t, &cobra.Command{
 		Use: "list", Short: "List the accounts that officers have to link to users, as CSV",
@@ -91,13 +94,17 @@ func finishKeyRenewal(s *dirsync.Synchroniser, renewalErr error) {
 
 func synchroniseOnce(ctx context.Context, t *term.Terminal, s *dirsync.Synchroniser, options dirsync.Options) error {
 	report, err := s.Run(ctx, options)
-	if _, isHeld := errors.AsType[dirsync.MassDepartureError](err); isHeld {
-		return term.WithExit(term.ExitRefused, err)
-	}
 	if report == nil {
 		return err
 	}
+
 	sayTroubles(t, report.Plan)
+	if count := len(report.Unconfirmed); count > 0 {
+		err = errors.Join(err, fmt.Errorf("%d suspensions wait for a confirmation: --dry-run lists them", count))
+	}
+	if _, isHeld := errors.AsType[dirsync.MassDepartureError](err); isHeld || len(report.Unconfirmed) > 0 {
+		err = term.WithExit(term.ExitRefused, err)
+	}
 	return errors.Join(err, t.Print(struct {
 		People    int `json:"people"`
 		Created   int `json:"created"`
@@ -126,6 +133,9 @@ func printPlan(ctx context.Context, t *term.Terminal, s *dirsync.Synchroniser) e
 	rows := []row{}
 	for _, step := range plan.Steps {
 		for _, change := range step.Changes {
+			if step.NeedsConfirmation {
+				change = dirsync.Confirm
+			}
 			rows = append(rows, row{change, step.Account, step.Owner.Login, step.Reason})
 		}
 	}
@@ -143,9 +153,9 @@ func printPlan(ctx context.Context, t *term.Terminal, s *dirsync.Synchroniser) e
 	}
 	sayTroubles(t, plan)
 	if plan.IsMassDeparture() {
-		t.Say("%v", dirsync.MassDepartureError{Departures: plan.Departures, Open: plan.Open})
+		t.Say("%v", dirsync.MassDepartureError{Vanished: plan.Vanished, Open: plan.Open})
 	}
-	return err
+	return errors.Join(err, plan.LookupErr)
 }
 
 func sayTroubles(t *term.Terminal, plan *dirsync.Plan) {

@@ -42,6 +42,8 @@ type directorySettings struct {
 	// Days after which an offboarded user's suspended account is deleted. The tenant's `removal_days` follow. Default:
 	// never. Limits: up to 3,650.
 	DeleteAfterDays int `toml:"delete_after_days"`
+	// Unlinked accounts, such as those of services, that stay open although a user of the same name has left.
+	ExemptAccounts []string `toml:"exempt_accounts" example:"[\"backup\"]"`
 	// The address at which users reach the portal. Limits: as for the portal; required with `smtp`.
 	URL string `toml:"url"`
 	// The name that emails show. Limits: as for the portal; required with `smtp`.
@@ -128,6 +130,7 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 func (s directorySettings) newRules(report config.Report) (rules dirsync.Rules) {
 	const day = 24 * time.Hour
 	rules.DeleteAfter = time.Duration(boundedSetting{"delete_after_days", 0, 3650}.read(report, &s.DeleteAfterDays, 0)) * day
+	rules.Exempt = s.ExemptAccounts
 	rules.Reminders = boundedSetting{"reminders", 0, 20}.read(report, s.Reminders, 2)
 	// The cluster takes 30 days at most, by its own clock.
 	if days := (boundedSetting{"invitation_days", 1, 29}).read(report, s.InvitationDays, 7); s.SMTP != nil {

@@ -36,7 +36,7 @@ func TestPlanOnALaggingReplica(t *testing.T) {
 		"expired, created recently":   {expired, newAccount("ann", createdBefore(recently)), "[suspend] ann", ""},
 		"suspended, without a factor": {active, newAccount("ann", leftFor(recently), withoutFactor), "", Resume},
 	} {
-		plan := NewPlan(c.people, []wire.AccountRow{c.account}, laggingRules, now)
+		plan := NewPlan(Listing{Members: c.people}, []wire.AccountRow{c.account}, laggingRules, now)
 
 		var held Change
 		if len(plan.Held) > 0 {
@@ -54,8 +54,8 @@ func TestHeldSuspensionsAreNoMassDeparture(t *testing.T) {
 		accounts = append(accounts, newAccount(fmt.Sprint("new", i), createdBefore(time.Hour)))
 	}
 
-	plan := NewPlan(nil, accounts, laggingRules, now)
+	plan := NewPlan(Listing{}, accounts, laggingRules, now)
 	if got := summarise(plan); got != "[suspend] ann" || plan.IsMassDeparture() || len(plan.Held) != 50 {
-		t.Errorf("%q, with %d departures and %d held changes", got, plan.Departures, len(plan.Held))
+		t.Errorf("%q, with %d departures and %d held changes", got, plan.Vanished, len(plan.Held))
 	}
 }

@@ -17,6 +17,8 @@ type Rules struct {
 	InvitationLife time.Duration // 0: nobody is invited
 	Reminders      int
 	ReplicaLag     time.Duration // how far the list of people may be behind an earlier run's; 0: it is current
+	Exempt         []string      // unlinked accounts that are never suspended by their names
+	UpgradedAt     time.Time     // as in wire.Accounts
 }
 
 // Change is one thing that a run does to an account.
@@ -29,8 +31,9 @@ const (
 	Suspend Change = "suspend"
 	Resume  Change = "resume"
 	Delete  Change = "delete"
-	Mail    Change = "mail" // a Letter; no Step has it
-	Hold    Change = "hold" // a HeldChange; no Step has it
+	Mail    Change = "mail"    // a Letter; no Step has it
+	Hold    Change = "hold"    // a HeldChange; no Step has it
+	Confirm Change = "confirm" // what a list of changes has for a Step with NeedsConfirmation
 )
 
 // Step is all that a run changes in one account.
@@ -39,6 +42,11 @@ type Step struct {
 	Owner   wire.Person
 	Changes []Change
 	Reason  string // why its person counts as a leaver
+
+	// HasVanished is true if the directory doesn't show its person. A moved group or a lost right looks the same.
+	HasVanished bool
+	// NeedsConfirmation is true if only its name matches a person who had left before the cluster's upgrade.
+	NeedsConfirmation bool
 }
 
 // Plan is what a run has to do, and what it can't do.
@@ -47,19 +55,22 @@ type Plan struct {
 
 	Fallback string // the server that has listed the people, unless it is the first in urls
 	Held     []HeldChange
+	// LookupErr says why the plan may lack leavers who aren't in the group.
+	LookupErr error
 
 	Steps   []Step
 	Letters []Letter
 	Links   []Link // for the officers
 
-	People     int // in the group, without those who have left
-	Open       int // accounts that have an id, and aren't suspended for the directory yet
-	Departures int // those of Open that the steps suspend
+	People   int // in the group, without those who have left
+	Open     int // accounts that have an id, and aren't suspended for the directory yet
+	Vanished int // those of Open that the steps suspend because the directory doesn't show their people
 
 	// The logins of people who need somebody's help.
 	TwoAccounts []string // connectors refuse them until officers decide
-	Unlinked    []string // their account has no id, so it isn't closed when they leave
+	Unlinked    []string // their account has no id, so it stays open if they are deleted or leave the group
 	Uninvited   []string // they have no factor, and no mail reaches them
+	Unconfirmed []string // the accounts of the steps with NeedsConfirmation
 }
 
 // planner has the input of a plan, and the plan as it grows.
@@ -72,8 +83,16 @@ type planner struct {
 	isListed map[string]bool // the accounts in Links, or in a step
 }
 
+// Listing is what a run has read in the directory.
+type Listing struct {
+	Members []directory.Person
+	// Namesakes has the people in the whole directory for each of ListNamesToLookUp.
+	Namesakes map[string][]directory.Person
+}
+
 // NewPlan compares the people of the group with the accounts of the tenant. It reads no clock and asks nobody.
-func NewPlan(people []directory.Person, accounts []wire.AccountRow, rules Rules, now time.Time) *Plan {
+func NewPlan(listing Listing, accounts []wire.AccountRow, rules Rules, now time.Time) *Plan {
+	people := listing.Members
 	b := &planner{rules: rules, now: now, accounts: indexAccounts(accounts), isMember: map[string]bool{}, isListed: map[string]bool{}}
 	for i := range people {
 		b.isMember[people[i].ID] = true
@@ -89,6 +108,8 @@ func NewPlan(people []directory.Person, accounts []wire.AccountRow, rules Rules,
 			b.planAbsentee(a)
 		}
 	}
+
+	b.planUnlinked(listing, accounts)
 	return &b.Plan
 }
 
@@ -181,7 +202,7 @@ func (b *planner) planAccount(p *directory.Person, a *wire.AccountRow) {
 
 // planAbsentee plans for a linked account whose user isn't listed.
 func (b *planner) planAbsentee(a *wire.AccountRow) {
-	step := Step{Account: a.Account, Owner: *a.Person, Reason: "the person is deleted, or not in the group"}
+	step := Step{Account: a.Account, Owner: *a.Person, Reason: "the person is deleted, or not in the group", HasVanished: true}
 	if !isSuspendedForDirectory(a) && b.mayBeUnreplicated(a.CreatedAt) {
 		b.Open++
 		b.holdChange(Suspend, step, a.CreatedAt)
@@ -195,7 +216,9 @@ func (b *planner) planLeaver(step Step, a *wire.AccountRow) {
 	switch {
 	case !isSuspendedForDirectory(a):
 		b.Open++
-		b.Departures++
+		if step.HasVanished {
+			b.Vanished++
+		}
 		step.Changes = append(step.Changes, Suspend)
 	case b.isDeletionDue(a):
 		step.Changes = append(step.Changes, Delete)

@@ -133,7 +133,7 @@ func TestPlanOfOnePerson(t *testing.T) {
 		"no id and no factor":   {ann, has(withoutID, withoutFactor), "[update] ann; mail 1 for ann"},
 		"a leaver's invitation": {ann, has(mailed(0, 5*day), withoutID, olderThanEntry), "[update] ann; mail 1 for ann"},
 		"no id":                 {ann, has(withoutID), "link ann to id; unlinked"},
-		"no id, and disabled":   {newPerson("ann", barred(directory.ErrDisabled)), has(withoutID), "link ann to id; unlinked"},
+		"no id, and disabled":   {newPerson("ann", barred(directory.ErrDisabled)), has(withoutID), "[suspend] ann; link ann to id; unlinked"},
 		"no id, and older":      {ann, has(withoutID, olderThanEntry), "link ann to id?; unlinked"},
 		"no id, and nobody's":   {nobody, has(withoutID), "link ann to left?"},
 		"in another spelling":   {ann, []wire.AccountRow{newAccount("aNN", withoutID)}, "link aNN to id?; unlinked"},
@@ -143,14 +143,14 @@ func TestPlanOfOnePerson(t *testing.T) {
 		if x.person.ID == "" {
 			people = nil
 		}
-		if got := summarise(NewPlan(people, x.accounts, rules, now)); got != x.want {
+		if got := summarise(NewPlan(Listing{Members: people}, x.accounts, rules, now)); got != x.want {
 			t.Errorf("%s: got %q, want %q", name, got, x.want)
 		}
 	}
 }
 
 func TestPlanNeitherDeletesNorInvitesByDefault(t *testing.T) {
-	plan := NewPlan([]directory.Person{newPerson("ben")}, []wire.AccountRow{newAccount("ann", leftFor(80*day))}, Rules{}, now)
+	plan := NewPlan(Listing{Members: []directory.Person{newPerson("ben")}}, []wire.AccountRow{newAccount("ann", leftFor(80*day))}, Rules{}, now)
 	if got := summarise(plan); got != "[create] ben" {
 		t.Errorf("got %q", got)
 	}
@@ -172,8 +172,8 @@ func TestMassDepartureIsMoreThanTenAndMoreThanATenth(t *testing.T) {
 				leftFor(day)(&accounts[i])
 			}
 		}
-		if plan := NewPlan(people, accounts, rules, now); plan.IsMassDeparture() != x.want || plan.Departures != x.leaving {
-			t.Errorf("%+v: %d of %d leave, and that is a mass departure: %v", x, plan.Departures, plan.Open, !x.want)
+		if plan := NewPlan(Listing{Members: people}, accounts, rules, now); plan.IsMassDeparture() != x.want || plan.Vanished != x.leaving {
+			t.Errorf("%+v: %d of %d leave, and that is a mass departure: %v", x, plan.Vanished, plan.Open, !x.want)
 		}
 	}
 }
@@ -196,9 +196,26 @@ func TestMassDepartureHoldsOnlyWhatIsInDoubt(t *testing.T) {
 		"a rebuilt directory": {[]directory.Person{recreated}, ""},
 		"the wrong group":     {otherGroup, ""},
 	} {
-		plan := NewPlan(x.people, accounts, rules, now)
+		plan := NewPlan(Listing{Members: x.people}, accounts, rules, now)
 		if plan.holdDepartures(); summarise(plan) != x.want {
 			t.Errorf("%s: got %q, want %q", name, summarise(plan), x.want)
 		}
+	}
+}
+
+func TestDisabledUsersAreNeverHeld(t *testing.T) {
+	var people []directory.Person
+	var accounts []wire.AccountRow
+	for i := range 12 {
+		people = append(people, newPerson(fmt.Sprint("laid-off", i), barred(directory.ErrDisabled)))
+		accounts = append(accounts, newAccount(fmt.Sprint("laid-off", i)), newAccount(fmt.Sprint("vanished", i)))
+	}
+
+	plan := NewPlan(Listing{Members: people}, accounts, rules, now)
+	plan.holdDepartures()
+
+	got := summarise(plan)
+	if strings.Count(got, "[suspend] laid-off") != 12 || strings.Contains(got, "vanished") || plan.Vanished != 12 {
+		t.Errorf("with %d held, the plan is %q", plan.Vanished, got)
 	}
 }

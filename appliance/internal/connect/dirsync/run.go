@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +33,10 @@ type Synchroniser struct {
 
 // Options are those of one run.
 type Options struct {
-	// AllowDepartures is how many leavers somebody has confirmed. It counts only for a mass departure.
+	// AllowDepartures is how many vanished people somebody has confirmed. It counts only for a mass departure.
 	AllowDepartures int
+	// AllowMatches is how many of Plan.Unconfirmed somebody has confirmed.
+	AllowMatches int
 	// MailDeadline is the time after which no mail is begun; zero: none.
 	MailDeadline time.Time
 }
@@ -52,7 +55,7 @@ var ErrMail = errors.New("sending invitations failed")
 // ReadPlan reads the accounts and the people, and changes nothing. The accounts come first. Otherwise an account that another run
 // has just created for a newcomer would look like a leaver's.
 func (s *Synchroniser) ReadPlan(ctx context.Context) (*Plan, error) {
-	accounts, err := s.readAccounts(ctx)
+	all, err := s.readAccounts(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading the accounts: %w", err)
 	}
@@ -63,13 +66,38 @@ func (s *Synchroniser) ReadPlan(ctx context.Context) (*Plan, error) {
 	}
 
 	rules := s.Rules
+	rules.UpgradedAt = all.UpgradedAt
 	if roster.Fallback != "" {
 		rules.ReplicaLag = maxReplicaLag
 	}
-	plan := NewPlan(roster.People, accounts, rules, s.Now())
+
+	// A failed lookup must not keep the other leavers from being suspended.
+	namesakes, lookupErr := s.findNamesakes(ctx, ListNamesToLookUp(roster.People, all.Accounts))
+	plan := NewPlan(Listing{roster.People, namesakes}, all.Accounts, rules, s.Now())
+	if lookupErr == nil && plan.IsMassDeparture() {
+		lookupErr = s.findVanishedLeavers(ctx, plan)
+	}
+	if lookupErr != nil {
+		plan.LookupErr = fmt.Errorf("looking users up outside the group failed, so some leavers may be missed: %v", lookupErr)
+	}
+
 	plan.Fallback = roster.Fallback
-	plan.warned = listWarnedAccounts(accounts)
+	plan.warned = listWarnedAccounts(all.Accounts)
 	return plan, nil
+}
+
+// findNamesakes returns the people who have each name. After an error, it returns those that it has found so far.
+func (s *Synchroniser) findNamesakes(ctx context.Context, names []string) (map[string][]directory.Person, error) {
+	namesakes, progress := map[string][]directory.Person{}, s.newProgress("looking up unlinked accounts", len(names))
+	for _, name := range names {
+		people, err := s.Directory.FindPeopleNamed(ctx, name)
+		if err != nil {
+			return namesakes, err
+		}
+		namesakes[name] = people
+		progress.advance()
+	}
+	return namesakes, nil
 }
 
 // Probe reads the group and signs in to the mail server, and lists what fails. It doesn't ask the cluster.
@@ -89,16 +117,21 @@ func (s *Synchroniser) Probe(ctx context.Context) (failures []error) {
 // accountsPerPage is the API's maximum.
 const accountsPerPage = 2000
 
-func (s *Synchroniser) readAccounts(ctx context.Context) (accounts []wire.AccountRow, err error) {
+// readAccounts returns all pages as one.
+func (s *Synchroniser) readAccounts(ctx context.Context) (*wire.Accounts, error) {
+	var accounts []wire.AccountRow
 	for query := (wire.AccountQuery{Limit: accountsPerPage}); ; {
 		page, err := s.Cluster.ListAccounts(ctx, query)
 		if err != nil {
 			return nil, err
 		}
+
 		accounts = append(accounts, page.Accounts...)
-		if query.After = page.Next; query.After == "" {
-			return accounts, nil
+		if page.Next == "" {
+			page.Accounts = accounts
+			return page, nil
 		}
+		query.After = page.Next
 	}
 }
 
@@ -110,10 +143,15 @@ func (s *Synchroniser) Run(ctx context.Context, o Options) (*Report, error) {
 	}
 	s.logFallback(plan)
 
-	var failures []error
-	if plan.IsMassDeparture() && plan.Departures > o.AllowDepartures {
+	failures := []error{plan.LookupErr}
+	if plan.IsMassDeparture() && plan.Vanished > o.AllowDepartures {
 		plan.holdDepartures()
-		failures = append(failures, MassDepartureError{plan.Departures, plan.Open})
+		failures = append(failures, MassDepartureError{plan.Vanished, plan.Open})
+	}
+	if len(plan.Unconfirmed) > o.AllowMatches {
+		plan.Steps = slices.DeleteFunc(plan.Steps, func(step Step) bool { return step.NeedsConfirmation })
+	} else {
+		plan.Unconfirmed = nil
 	}
 
 	report := &Report{Plan: plan, Done: map[Change]int{}}
@@ -178,7 +216,7 @@ func (s *Synchroniser) takeSteps(ctx context.Context, report *Report) error {
 // takeStep makes an account's changes in order, and returns those that are made.
 func (s *Synchroniser) takeStep(ctx context.Context, step Step) (done []Change, err error) {
 	for _, change := range step.Changes {
-		if change == Resume {
+		if change == Resume && step.Owner.ID != "" {
 			s.reportPasswordChange(ctx, step.Account, step.Owner.ID)
 		}
 

@@ -29,6 +29,7 @@ const (
 	kindTwoAccounts = "two-accounts"
 	kindUnlinked    = "unlinked"
 	kindUninvited   = "uninvited"
+	kindUnconfirmed = "unconfirmed-leavers"
 )
 
 // NewService makes a service that begins a run at each interval.
@@ -83,7 +84,7 @@ func (s *Service) record(report *Report, err error) {
 	}
 	held, isHeld := errors.AsType[MassDepartureError](err)
 	mailFails := errors.Is(err, ErrMail)
-	isInStep := err == nil || mailFails && report.Refused == 0 && !isHeld
+	isInStep := err == nil || (mailFails && report.Refused == 0 && report.LookupErr == nil && !isHeld)
 	s.troubles.WithLabelValues(kindRunFails).Set(oneIf(!isInStep && !isHeld))
 	if isInStep {
 		s.lastSuccess.SetToCurrentTime()
@@ -91,7 +92,7 @@ func (s *Service) record(report *Report, err error) {
 	if report == nil {
 		return
 	}
-	s.troubles.WithLabelValues(kindDepartures).Set(float64(held.Departures))
+	s.troubles.WithLabelValues(kindDepartures).Set(float64(held.Vanished))
 	s.troubles.WithLabelValues(kindMailFails).Set(oneIf(mailFails))
 	s.people.Set(float64(report.People))
 	for change, n := range report.Done {
@@ -126,7 +127,12 @@ func (p *Plan) Troubles() []Trouble {
 	const askOfficers = "`strongroom connect directory list` prepares the list for the officers"
 	return []Trouble{
 		{"people have two accounts, and can't sign in: " + askOfficers, p.TwoAccounts, kindTwoAccounts},
-		{"people's accounts have no id, and stay open when they leave: " + askOfficers, p.Unlinked, kindUnlinked},
+		{"people's accounts have no id, and stay open if they are deleted or leave the group: " + askOfficers, p.Unlinked, kindUnlinked},
+		{
+			"unlinked accounts have the names of users who had left before the upgrade, and still work. Add service " +
+				"accounts to exempt_accounts, and suspend the rest with `strongroom connect directory run --allow-matches NUMBER`",
+			p.Unconfirmed, kindUnconfirmed,
+		},
 		{"people get no invitation: their entry lacks an address or an account's name, or their mail has failed", p.Uninvited, kindUninvited},
 	}
 }

@@ -35,6 +35,8 @@ type Person struct {
 	Protected bool
 	// Barred says why the directory doesn't let them sign in; empty: it does. Only a bind shows some reasons: see Authenticate.
 	Barred Refusal
+	// LeftBy is the latest time at which they may have left, if HasLeft. It is zero if the directory doesn't say.
+	LeftBy time.Time
 
 	// Account names their account as the directory spells it. It may be stored under one of OtherSpellings instead: see FindAccount.
 	Account        string
@@ -56,7 +58,7 @@ const groupAttribute = "memberOf"
 func (c Config) personAttributes() []string {
 	attributes := []string{
 		guidAttribute, uuidAttribute, "displayName", "cn", "preferredLanguage", "whenCreated", "createTimestamp", "adminCount",
-		"givenName", "sn", c.mailAttribute(),
+		"givenName", "sn", "whenChanged", "modifyTimestamp", c.mailAttribute(),
 	}
 	if c.AccountAttribute != "" {
 		attributes = append(attributes, c.AccountAttribute)
@@ -80,6 +82,12 @@ func (c Config) personFromEntry(entry *ldap.Entry, name string, now time.Time) (
 		Created:   parseTime(cmp.Or(value("whenCreated"), value("createTimestamp"))),
 		Protected: numberOf(entry, "adminCount") > 0,
 		Barred:    c.whyBarred(entry, now),
+	}
+	if p.HasLeft() {
+		p.LeftBy = parseTime(cmp.Or(value("whenChanged"), value("modifyTimestamp")))
+	}
+	if end := c.endDateOf(entry); p.Barred == ErrEnded && end.After(p.LeftBy) {
+		p.LeftBy = end
 	}
 	p.PasswordSet = cmp.Or(value("pwdLastSet"), value("pwdChangedTime"))
 	p.DisplayName = cmp.Or(value("displayName"), value("cn"), p.Login)
