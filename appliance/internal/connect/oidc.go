@@ -23,8 +23,9 @@ type oidcSettings struct {
 	TokenKeysFile string `toml:"token_keys_file" path:""`
 	// For how many hours after a sign-in the clients with `ask_password` ask for nothing. Default: 10. Limits: 1 to 24.
 	SessionHours *int `toml:"session_hours"`
-	// Sends `email_verified` as false. Set it if users can change their own address in the directory.
-	UnverifiedEmail bool `toml:"unverified_email"`
+	// Sends `email_verified` as false. Set it to false only if users can't change their own address in the directory.
+	// Default: true, or false in a tenant that is older than feature level 10.
+	UnverifiedEmail *bool `toml:"unverified_email"`
 	// The TPM or token of this machine, with the key that signs ID tokens. Limits: not that of a node.
 	Module *oidcModuleSettings `toml:"module"`
 	// The sign-in services that send users to the portal. Limits: each needs `public`, `secret_file`, `keys_url` or `keys_file`. Required.
@@ -66,8 +67,8 @@ type oidcClientSettings struct {
 	TokenAlgorithm string `toml:"token_algorithm"`
 	// The groups whose members may use the client, by distinguished name or id. Default: everyone. Limits: needs the table `ldap`.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=staff,ou=groups,dc=acme,dc=example\"]"`
-	// The distinguished name of the entry whose groups, at any depth, are in the claim `groups`. Default: all groups. Limits: needs
-	// `ask_password`.
+	// The distinguished name of the entry whose groups, at any depth, are in the claim `groups`. A name that several of
+	// them have is left out, unless the group is in `allowed_groups`. Default: all groups. Limits: needs `ask_password`.
 	GroupsUnder string `toml:"groups_under" example:"\"ou=groups,dc=acme,dc=example\""`
 	// The addresses to which users may be sent after a logout. Limits: as for `redirect_uris`.
 	PostLogoutRedirectURIs []string `toml:"post_logout_redirect_uris" example:"[\"https://intranet.acme.example/\"]"`

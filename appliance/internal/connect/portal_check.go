@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
@@ -54,11 +56,30 @@ func (s *service) addPortalChecks(c portal.Config, settings *oidcSettings) {
 		return
 	}
 	s.addAdvisoryProbe(func(ctx context.Context) []error { return comparePublishedKeys(ctx, c.OIDC) })
+	s.addAdvisoryProbe(func(ctx context.Context) []error { return s.warnOfVerifiedEmail(ctx, c.OIDC) })
 	if c.OIDC.Keys.IsInModule() {
 		s.addHealthCheck("module", c.OIDC.Keys.CheckModule)
 	} else {
 		s.addHealthCheck("token-keys", c.OIDC.Keys.CheckFile)
 	}
+}
+
+// askForEmailChoice is the step that is left in a tenant that is older than the safe default of unverified_email.
+const askForEmailChoice = "ID tokens call each address in the directory verified. Set unverified_email in [oidc]: " +
+	"true if users can change their own address, and otherwise false"
+
+// warnOfVerifiedEmail returns askForEmailChoice if it applies. It returns nothing if the cluster doesn't answer.
+func (s *service) warnOfVerifiedEmail(ctx context.Context, provider *oidc.Provider) []error {
+	sendsAddresses := slices.ContainsFunc(provider.Clients, func(c *oidc.Client) bool { return c.AskPassword })
+	if !sendsAddresses || provider.UnverifiedEmail != nil {
+		return nil
+	}
+
+	tenant, err := s.cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: "none"})
+	if err != nil || tenant.IsNewTenant {
+		return nil
+	}
+	return []error{errors.New(askForEmailChoice)}
 }
 
 // checkTenantOfReceipts checks that receipts_for_tenant names the portal's own tenant.

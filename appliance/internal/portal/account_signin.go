@@ -76,7 +76,7 @@ func (p *myAccount) openSession(
 	w http.ResponseWriter, r *http.Request, from stepRequest, by proof, _ *wire.Account,
 ) {
 	a, err := p.Cluster.GetAccount(r.Context(), from.Account)
-	if err == nil && p.secondFactor.ReceiptsFor != "" && !isSpellingOf(from.Account, a) {
+	if err == nil && !isSpellingOf(from.Account, a) {
 		err = errors.New("a node has answered with another account, not the one that signed in")
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,6 +89,16 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 // An entry has the record's name and the fields' paths, such as "kept-page": {"Said.Field"}.
 var displayOnlyFields = map[string][]string{}
 
+// newCheckFields are newer than the last release, and ask for a check that it doesn't make. If it drops one, that
+// sign-in is only as safe as with that release.
+var newCheckFields = map[string][]string{
+	"device-step":   {"Step.Attempt.unconfirmed"},
+	"open-sign-ins": {"Attempt.unconfirmed"},
+	"step":          {"Attempt.unconfirmed"},
+	"step-page":     {"Attempt.unconfirmed"},
+	"waiver-offer":  {"Step.Attempt.unconfirmed"},
+}
+
 // unreadFields are sealed by the last release, but it doesn't depend on their values, so this one leaves them out.
 // An entry has the record's name and the fields' paths.
 var unreadFields = map[string][]string{
@@ -105,6 +116,11 @@ func deleteUnreadFields(recorded any, name string) {
 
 // deleteField deletes a field from decoded JSON. The path has dots between its names.
 func deleteField(value any, path string) {
+	list, _ := value.([]any)
+	for _, item := range list {
+		deleteField(item, path)
+	}
+
 	object, _ := value.(map[string]any)
 	if name, rest, isNested := strings.Cut(path, "."); isNested {
 		deleteField(object[name], rest)
@@ -118,7 +134,7 @@ func TestSealedJSONIsWrittenAsByTheLastRelease(t *testing.T) {
 	for name, example := range sealedTypes {
 		var written sealedRecord
 		convertByJSON(t, newSealedRecord(example), &written)
-		for _, path := range displayOnlyFields[name] {
+		for _, path := range slices.Concat(displayOnlyFields[name], newCheckFields[name]) {
 			deleteField(written.Full, path)
 		}
 

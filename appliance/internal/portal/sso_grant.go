@@ -87,6 +87,10 @@ func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *aut
 	if err != nil {
 		return "", err
 	}
+	claims, err := p.describePerson(ctx, c, person, g.TokenClaims)
+	if err != nil {
+		return "", err
+	}
 	release, hasRoom := p.OIDC.Keys.Reserve()
 	defer release()
 	if !hasRoom {
@@ -94,7 +98,7 @@ func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *aut
 	}
 
 	g.TokenLife = c.TokenLife
-	draft, errSigning := p.OIDC.DraftToken(g.Grant, p.OIDC.DescribePerson(c, person, g.TokenClaims), time.Now())
+	draft, errSigning := p.OIDC.DraftToken(g.Grant, claims, time.Now())
 	if errSigning != nil {
 		return "", p.reportSigningError(errSigning)
 	}

@@ -112,7 +112,10 @@ func (p *tokenEndpoints) describeBearer(r *http.Request, c *oidc.Client, g autho
 		return nil, err
 	}
 
-	claims := p.OIDC.DescribePerson(c, person, g.UserinfoClaims)
+	claims, err := p.describePerson(r.Context(), c, person, g.UserinfoClaims)
+	if err != nil {
+		return nil, err
+	}
 	claims["sub"], claims["aud"], claims["strongroom_entry"] = g.Subject, g.Client, g.Entry
 	return claims, nil
 }

@@ -3,7 +3,6 @@ package portal
 import (
 	"cmp"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -27,8 +26,7 @@ type secondFactor struct {
 	purposes        purposes
 	openSignIns     *openSignIns
 	trustedBrowsers *trustedBrowsers
-	signIns         *client.Passkeys                // begins sign-ins, and verifies codes
-	passkeyVerifier atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
+	signIns         *client.Passkeys // begins sign-ins, and verifies their proofs
 }
 
 // step is the second factor of somebody whose first factor was checked. It travels in the forms of its page, sealed to the browser.
@@ -47,7 +45,7 @@ type step struct {
 	Why         string // the id of a text that tells the person what their passkey signs
 	Attempt     client.Attempt
 	Key         *wire.PasskeyGet // nil: no passkey is offered
-	Tenant      string           // as the node has named it
+	Tenant      string           // as the node has named it; only a portal of release 1.11 reads it
 	Astray      bool             // there are passkeys, but the policy doesn't list the portal's origin
 	OwnDevice   string           `json:",omitzero"` // the app in this browser, if it can allow the sign-in
 	SignInNonce string           `json:",omitzero"` // for that app, in base64

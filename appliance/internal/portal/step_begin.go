@@ -110,11 +110,8 @@ func (p *secondFactor) resumeOrBeginSignIn(
 	wish.continues, wish.password = s.Continues, s.Person.Password
 	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, wish)
 
-	name := a.Account
-	if p.ReceiptsFor != "" { // a lying node could have answered with an account whose passkey it has
-		name = s.Account
-	}
-	in, attempt, err := p.signIns.Begin(r.Context(), name, q)
+	// Not a.Account: a lying node could have answered with an account whose passkey it has.
+	in, attempt, err := p.signIns.Begin(r.Context(), s.Account, q)
 	if err == nil && in.State != wire.SignInTrusted {
 		s.Attempt, s.Until = attempt, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
 		p.openSignIns.rememberSignIn(w, r, *s)

@@ -1,11 +1,9 @@
 package portal
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 
-	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
 )
@@ -117,12 +115,7 @@ func (p *secondFactor) handlePasskeyForm(w http.ResponseWriter, r *http.Request,
 		p.showStep(w, r, s, said, http.StatusBadRequest)
 		return
 	}
-	checker, tenant := p.passkeyVerifier.Load(), cmp.Or(p.ReceiptsFor, s.Tenant, "?") // without a tenant, no receipt would be checked
-	if checker == nil || checker.Tenant != tenant {
-		checker = &client.Passkeys{Client: p.Cluster, Tenant: tenant, LogPolicy: p.LogPolicy}
-		p.passkeyVerifier.Store(checker)
-	}
-	answer, err := checker.Verify(r.Context(), s.Attempt, wire.Verification{Passkey: response})
+	answer, err := p.signIns.Verify(r.Context(), s.Attempt, wire.Verification{Passkey: response})
 	switch {
 	case err == nil && answer.Outcome == wire.Accepted:
 		p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn))

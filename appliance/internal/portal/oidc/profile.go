@@ -5,8 +5,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/go-ldap/ldap/v3"
-
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -41,10 +39,19 @@ func chooseClaims(scope string, requested map[string]claimRequest) (names []stri
 	return names
 }
 
-// DescribePerson returns those of the named claims that the person has a value for.
-func (p *Provider) DescribePerson(c *Client, person directory.Person, names []string) map[string]any {
+// Profile is what the portal has found out about a person.
+type Profile struct {
+	directory.Person
+	// GroupNames is the claim groups: see Client.NameGroups.
+	GroupNames []string
+	// IsAddressVerified is true if only administrators can change the person's address.
+	IsAddressVerified bool
+}
+
+// SelectClaims returns those of the named claims that the person has a value for.
+func (person Profile) SelectClaims(names []string) map[string]any {
 	known := map[string]any{
-		"name": replaceControls(person.DisplayName), "preferred_username": person.Login, "groups": c.nameGroups(person),
+		"name": replaceControls(person.DisplayName), "preferred_username": person.Login, "groups": person.GroupNames,
 	}
 	if person.GivenName != "" {
 		known["given_name"] = replaceControls(person.GivenName)
@@ -53,7 +60,7 @@ func (p *Provider) DescribePerson(c *Client, person directory.Person, names []st
 		known["family_name"] = replaceControls(person.FamilyName)
 	}
 	if person.Address != "" {
-		known["email"], known["email_verified"] = person.Address, !p.UnverifiedEmail
+		known["email"], known["email_verified"] = person.Address, person.IsAddressVerified
 	}
 	claims := map[string]any{}
 	for _, name := range names {
@@ -62,23 +69,6 @@ func (p *Provider) DescribePerson(c *Client, person directory.Person, names []st
 		}
 	}
 	return claims
-}
-
-// nameGroups returns the short names of the person's groups below GroupsUnder, sorted. It is never nil: clients take an absent claim
-// for "unchanged".
-func (c *Client) nameGroups(person directory.Person) []string {
-	names := []string{}
-	under, err := ldap.ParseDN(c.GroupsUnder)
-	if err != nil { // the settings have checked it
-		return names
-	}
-	for _, text := range person.GroupDNs {
-		if dn, err := ldap.ParseDN(text); err == nil && under.AncestorOfFold(dn) && len(dn.RDNs[0].Attributes) > 0 {
-			names = append(names, replaceControls(dn.RDNs[0].Attributes[0].Value))
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // replaceControls makes a name safe for a proxy's header. Dropping the characters could turn it into another name.

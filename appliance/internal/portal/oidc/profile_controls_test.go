@@ -9,7 +9,8 @@ import (
 
 func TestClaimsHaveNoControlCharacters(t *testing.T) {
 	person := directory.Person{DisplayName: "Ann\nX", GroupDNs: []string{`cn=Admins\00,ou=groups`}}
-	claims := new(Provider).DescribePerson(&Client{GroupsUnder: "ou=groups"}, person, []string{"name", "groups"})
+	groups, _ := (&Client{GroupsUnder: "ou=groups"}).NameGroups(person, nil)
+	claims := Profile{Person: person, GroupNames: groups}.SelectClaims([]string{"name", "groups"})
 	if got := fmt.Sprint(claims); got != "map[groups:[Admins\uFFFD] name:Ann\uFFFDX]" {
 		t.Errorf("the claims are %q", got)
 	}

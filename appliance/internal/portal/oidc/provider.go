@@ -34,8 +34,9 @@ type Provider struct {
 	Keys    *TokenKeys
 	Clients []*Client
 
-	SessionLife     time.Duration // of the session that ordinary clients share
-	UnverifiedEmail bool          // people can choose their own address in the directory
+	SessionLife time.Duration // of the session that ordinary clients share
+	// UnverifiedEmail says whether people can choose their own address in the directory; nil: nobody has said.
+	UnverifiedEmail *bool
 }
 
 // HasOrdinaryClients reports whether the provider has sessions, userinfo and logout.
