@@ -102,8 +102,8 @@ When this node has joined, start it with strongroom serve. It becomes a voter wh
 	return c
 }
 
-func newRestoreCommand(t *term.Terminal) *cobra.Command {
-	o := &bootstrap.Restore{Terminal: t, Safe: &safe.Safe{Terminal: t}}
+func newRestoreCommand(t *term.Terminal, version string) *cobra.Command {
+	o := &bootstrap.Restore{Terminal: t, Safe: &safe.Safe{Terminal: t}, Version: version}
 	c := withNodeConfig(t, &cobra.Command{
 		Use:   "restore [FILE...]",
 		Short: "Restore from the last node or a backup; for a backup, prefer 'cluster restore'",
@@ -137,5 +137,6 @@ Afterwards, start the node with strongroom serve, or with strongroom setup if yo
 	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; can be repeated")
 	f.BoolVar(&o.Overrides, fence.OverrideFlag, false, overrideHelp)
 	f.StringVar(&o.Checkpoint, "checkpoint", "", checkpointHelp)
+	addRevocationFlags(c, &o.Exports)
 	return c
 }

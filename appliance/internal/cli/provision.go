@@ -154,15 +154,17 @@ If it stops, run it again with the same codes: it continues.`,
 	addSafeFlag(c, &r.Safe.Path)
 	addWaitFlag(c, &wait)
 	addBucketFlags(c, &r.Bucket)
-	c.Flags().StringArrayVar(&r.Backups, "backup", nil, "Backup file, once for each of a chain; or one folder or s3://BUCKET/PREFIX of scheduled backups")
+	c.Flags().StringArrayVar(&r.Backups, "backup", nil, "Backup file, once for each of a chain; or one folder or s3://BUCKET/PREFIX "+
+		"of scheduled backups, and then the name of one in it if you don't want the newest")
 	c.Flags().BoolVar(&r.Overrides, fence.OverrideFlag, false, overrideHelp)
 	c.Flags().StringVar(&r.Checkpoint, "checkpoint", "", checkpointHelp)
+	addRevocationFlags(c, &r.Exports)
 	_ = c.MarkFlagRequired("backup")
 	return c
 }
 
 const checkpointHelp = "File with the newest checkpoint of the audit log that an auditor or a witness has: " +
-	"it shows how much is lost"
+	"it shows how much is lost. Not needed with --export"
 
 func newClusterConnectCommand(o *connection) *cobra.Command {
 	var wait time.Duration

@@ -119,7 +119,7 @@ func addTopLevelCommands(root *cobra.Command, t *term.Terminal, version string) 
 	root.SetCompletionCommandGroupID(about)
 
 	addHelpSection(root, "By hand, and in emergencies",
-		newPairCommand(t, version), newInitCommand(t, version), newJoinCommand(t), newRestoreCommand(t),
+		newPairCommand(t, version), newInitCommand(t, version), newJoinCommand(t), newRestoreCommand(t, version),
 		newClockCommand(t))
 
 	// These are hidden.

@@ -7,6 +7,7 @@
 //	place        finds the place of an IP address in a GeoIP database
 //	backups      where backups are kept, and when they are made
 //	bootstrap    the node's side of creating, joining and restoring a cluster
+//	revocation   what a restore suspends again, by an export of the audit log
 //	fence        stopping the nodes from before a restore
 //	pairing      the protocol between an operator's machine and a node that is in no cluster yet
 //	safe         the offline module, and its ceremonies

@@ -28,7 +28,7 @@ func (x *team) readStatus() (status struct {
 },
 ) {
 	x.t.Helper()
-	said := x.alice.run("", "cluster", "status", "--output", "json").succeeds()
+	said := x.alice.run("", "cluster", "status", "--output", "json").showsStatus()
 	rig.Check(x.t, json.NewDecoder(strings.NewReader(said[strings.Index(said, "{"):])).Decode(&status))
 	return status
 }

@@ -196,7 +196,7 @@ func TestOldNodesStopWhenTheLastNodeGoesOn(t *testing.T) {
 	last.current().find("doesn't stop.*operators have undone")
 	x.awaitReady(last)
 	for _, nodes := range []string{others[0].api, last.api + "," + others[0].api} {
-		status := x.alice.run("", "cluster", "status", "--nodes", nodes).succeeds()
+		status := x.alice.run("", "cluster", "status", "--nodes", nodes).showsStatus()
 		if !strings.Contains(status, "critical: nodes of different epochs") {
 			t.Errorf("the status at %s doesn't name the two clusters:\n%s", nodes, status)
 		}

@@ -25,6 +25,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/appliance/internal/node/bootstrap"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/cluster/machine"
 )
@@ -65,6 +66,7 @@ func (o *Operator) showOrder(order *pairing.Order) (hasFailed bool) {
 		}
 	}
 	if order.Proposal.Act.BeginEpoch != nil { // its text has only their number; the cluster's code pins them
+		bootstrap.ShowRevocations(o.Terminal, order.Revocations)
 		o.Say("the restored cluster will have these operators: %s", order.Roster)
 		o.Say("don't sign if one of them has been removed: then the safe's folder is too old")
 	}

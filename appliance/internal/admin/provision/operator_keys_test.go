@@ -50,7 +50,7 @@ func TestUnusedKeyWarnsUntilItsOwnerRunsAnyCommand(t *testing.T) {
 		x.bob.run("", "proposal", "list").succeeds()
 		x.wantUnusedKeys(x.readStatus().Recovery, "carol")
 
-		if said := x.carol.run("", "cluster", "status").succeeds(); strings.Contains(said, "the key of operator") {
+		if said := x.carol.run("", "cluster", "status").showsStatus(); strings.Contains(said, "the key of operator") {
 			t.Errorf("carol's own status warns of her key:\n%s", said)
 		}
 	})

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/node/bootstrap"
 	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/pairing"
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
@@ -25,6 +27,7 @@ type Restoration struct {
 	Backups    []string // files, or one folder or bucket
 	Bucket     config.Backup
 	Checkpoint string // a file; may be empty
+	Exports    revocation.Request
 	Safe       *safe.Safe
 	// FormerNodes are the API addresses that the operator has used so far. No node of the cluster may answer there.
 	FormerNodes []string
@@ -45,7 +48,7 @@ func (o *Operator) Restore(ctx context.Context, r Restoration) (*Connection, err
 	connection, err := l.startNodes(ctx)
 	if err == nil {
 		act := l.order.Proposal.Act.BeginEpoch
-		bootstrap.SayRestoreEffects(o.Say, account.Epoch{Number: act.Number, Gap: act.Off})
+		bootstrap.SayRestoreEffects(o.Say, account.Epoch{Number: act.Number, Gap: act.Off}, l.order.Revocations)
 		o.Say("run `strongroom ceremony` now. Then run `strongroom key copy`, so that a second safe counts this restore")
 	}
 	return connection, err
@@ -54,6 +57,9 @@ func (o *Operator) Restore(ctx context.Context, r Restoration) (*Connection, err
 func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	files, err := l.safe.FindBackups(ctx, &r.Bucket, r.Backups)
 	if err != nil {
+		return err
+	}
+	if err := files.CheckHistoryIsChosen(); err != nil {
 		return err
 	}
 	about := files.Newest()
@@ -65,7 +71,7 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	if err := l.safe.Open(ctx); err != nil {
 		return err
 	}
-	contents, err := l.safe.OpenBackup(ctx, files)
+	contents, err := l.safe.OpenBackup(ctx, files, r.Exports)
 	if err != nil {
 		return err
 	}
@@ -86,6 +92,12 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 			return err
 		}
 	}
+	draft := bootstrap.Draft{Act: &act, Revocations: contents.Revocations}
+	if err := draft.AdoptRevocations(l.findLastDraft()); err != nil {
+		return err
+	}
+	order.Revocations = draft.Revocations
+
 	if l.nodes, err = l.pairNodes(ctx, l.codes); err != nil {
 		return err
 	}
@@ -136,21 +148,36 @@ func (l *launch) checkFormerNodesAreOff(ctx context.Context, addresses []string,
 	return nil
 }
 
-// prepareRestoreOrder keeps the order of the last run if it still fits. Otherwise, it reserves an epoch that no other restore has.
+// findLastDraft returns the restore that the last run has prepared, or the zero value.
+func (l *launch) findLastDraft() bootstrap.Draft {
+	if l.order == nil {
+		return bootstrap.Draft{}
+	}
+	return bootstrap.Draft{Act: l.order.Proposal.Act.BeginEpoch, Revocations: l.order.Revocations}
+}
+
+// prepareRestoreOrder keeps the order of the last run if it still fits. If only the export or the checkpoint differs, it
+// keeps the epoch. Otherwise, it reserves an epoch that no other restore has.
 func (l *launch) prepareRestoreOrder(order pairing.Order, act machine.BeginEpoch) error {
 	now := account.Time(time.Now().UnixMilli())
-	if last := l.order; last != nil && last.Proposal.Act.BeginEpoch != nil && last.Roster.Equal(&order.Roster) {
-		was, again := last.Proposal.Act.BeginEpoch, act
-		again.Number, again.Off = was.Number, was.Off
-		if again.Known == "" {
-			again.Known = was.Known
-		}
-		if bytes.Equal(machine.Encode(was), machine.Encode(again)) && now < last.Proposal.Until {
+	isReserved := false
+	if was := l.findLastDraft().Act; was != nil && l.order.Roster.Equal(&order.Roster) && now < l.order.Proposal.Until {
+		again := act
+		again.Number, again.Off, again.Known = was.Number, was.Off, cmp.Or(act.Known, was.Known)
+		if bytes.Equal(machine.Encode(was), machine.Encode(again)) {
 			return nil
 		}
+
+		again.Known, again.Revocations = was.Known, was.Revocations
+		if bytes.Equal(machine.Encode(was), machine.Encode(again)) {
+			act.Number, isReserved = was.Number, true
+		}
 	}
-	if err := l.safe.ReserveEpoch(&act); err != nil {
-		return err
+
+	if !isReserved {
+		if err := l.safe.ReserveEpoch(&act); err != nil {
+			return err
+		}
 	}
 	act.Off = now
 	order.Proposal = bootstrap.NewProposal(machine.Command{BeginEpoch: &act}, &order.Roster, now)

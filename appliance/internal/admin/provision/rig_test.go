@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"testing"
 
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/hsm/hsmtest/swtpm"
 	"strongroom.internal/hsm/pkcs11"
 	"strongroom.internal/tests/rig"
@@ -122,6 +123,15 @@ func (p *process) succeeds() string {
 	p.t.Helper()
 	if code := p.exitCode(); code != 0 {
 		p.t.Fatalf("%v has ended with %d", p.cmd.Args[1:3], code)
+	}
+	return p.said()
+}
+
+// showsStatus is succeeds for `cluster status`, which exits with 6 until a cluster has a backup.
+func (p *process) showsStatus() string {
+	p.t.Helper()
+	if code := p.exitCode(); code != 0 && code != exit.Problems {
+		p.t.Fatalf("cluster status has ended with %d", code)
 	}
 	return p.said()
 }

@@ -70,6 +70,16 @@ func (c *Chain) CheckHasWholeLog() error {
 		"They are in the backups before %s: add those files if you have them", count, c.Paths[0])
 }
 
+// CheckHistoryIsChosen refuses the newest backup of a location that has two histories. Only the operators know which
+// one to restore.
+func (c *Chain) CheckHistoryIsChosen() error {
+	if c.OtherHistory == nil {
+		return nil
+	}
+	return fmt.Errorf("which history do you want to restore? Nothing was done, because %w. "+
+		"After the folder or bucket, also name the last backup of that history", c.OtherHistory)
+}
+
 // Fingerprint returns a hash that changes when a file is replaced or written to. It doesn't read the files' content.
 func (c *Chain) Fingerprint(ctx context.Context) ([]byte, error) {
 	sum := sha256.New()
@@ -100,7 +110,7 @@ func (c *Chain) Open(ctx context.Context, index int) (io.ReadCloser, error) {
 var ErrIncomplete = errors.New("an earlier file that it needs is missing or damaged")
 
 // Find reads files. A folder or a bucket stands for the newest backup that a schedule has made there, with the earlier ones
-// that it follows.
+// that it follows. If the name of one of its files comes after it, that backup takes the place of the newest.
 func Find(ctx context.Context, c *config.Backup, named []string) (*Chain, error) {
 	return FindOfCluster(ctx, c, named, "")
 }
@@ -127,6 +137,15 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 		return nil, fmt.Errorf("looking for backups in %s: %w", named[0], err)
 	}
 
+	isChosen := len(named) > 1
+	if isChosen {
+		last := slices.IndexFunc(all, func(b storedBackup) bool { return b.name == filepath.Base(named[1]) })
+		if last < 0 || len(named) > 2 {
+			return nil, fmt.Errorf("after %s, give only the name of one backup in it", named[0])
+		}
+		all = all[:last+1]
+	}
+
 	series := newestSeriesIndexes(all)
 	isRestorable := slices.ContainsFunc(series, func(i int) bool { return all[i].IsSelfContained() })
 	if first := all[series[0]]; !isRestorable && (clusterID == "" || first.Cluster == clusterID) {
@@ -140,8 +159,8 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	}
 
 	chain, err := readChain(ctx, in, names)
-	if err != nil {
-		return nil, err
+	if err != nil || isChosen {
+		return chain, err
 	}
 
 	chain.OtherHistory = checkOneHistory(chain, all)

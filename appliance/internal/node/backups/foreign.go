@@ -94,14 +94,14 @@ func (s *Schedule) describeForeign() string {
 }
 
 // checkOneHistory names the backups that, by their descriptions alone, have log entries that a chain lacks. Without
-// a running cluster, it can't find every foreign backup.
+// a running cluster, it can't find every foreign backup. all has the oldest one first.
 func checkOneHistory(c *Chain, all []storedBackup) error {
 	var others []storedBackup
-	newest := c.Newest()
+	newest, hasEpochBegun := c.Newest(), false
 	for _, b := range all {
-		isLonger := b.To > newest.To || b.Tree == newest.Tree && b.Size > newest.Size
-		isComparable := b.Cluster == newest.Cluster && b.Epoch == newest.Epoch
-		if isComparable && (isLonger || slices.ContainsFunc(c.about, b.hasOtherRoot)) {
+		hasEpochBegun = hasEpochBegun || (b.Cluster == newest.Cluster && b.Epoch == newest.Epoch)
+		isOfRivalEpoch := b.Epoch > newest.Epoch || (b.Epoch < newest.Epoch && hasEpochBegun)
+		if b.Cluster == newest.Cluster && (isOfRivalEpoch || b.divergesFrom(c)) {
 			others = append(others, b)
 		}
 	}
@@ -109,10 +109,17 @@ func checkOneHistory(c *Chain, all []storedBackup) error {
 	if len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the newest backup, %q, is used, but it lacks changes that older files have: %s. "+
-		"Unless they were made at the same time, the nodes' disks were rolled back, or a rival copy of the cluster "+
-		`wrote here. To use one of those files, name it. See "After a snapshot rollback" in backup.md`,
+	return fmt.Errorf("the newest backup, %q, lacks changes that older files have: %s. Unless they were made at the "+
+		"same time, the nodes' disks were rolled back, or a rival copy of the cluster wrote here. "+
+		`See "After a snapshot rollback" in backup.md`,
 		c.Paths[len(c.Paths)-1], joinNames(others))
+}
+
+// divergesFrom reports whether an older backup of a chain's epoch has log entries that the chain lacks.
+func (b storedBackup) divergesFrom(c *Chain) bool {
+	newest := c.Newest()
+	isLonger := b.To > newest.To || (b.Tree == newest.Tree && b.Size > newest.Size)
+	return b.Epoch == newest.Epoch && (isLonger || slices.ContainsFunc(c.about, b.hasOtherRoot))
 }
 
 // hasOtherRoot reports whether two backups name different roots for one position of a tree.

@@ -1,11 +1,14 @@
 package backups
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/tests/rig"
 )
 
 func TestBackupsOfAnotherHistoryAreForeign(t *testing.T) {
@@ -51,7 +54,7 @@ func TestBackupsOfAnotherHistoryAreForeign(t *testing.T) {
 
 func TestChainNamesOlderFilesOfAnotherHistory(t *testing.T) {
 	ours, theirs := []byte{1}, []byte{2}
-	newest := backup.About{Size: 600, Root: ours, From: 256, FromRoot: ours, To: 512, ToRoot: ours}
+	newest := backup.About{Epoch: 2, Size: 600, Root: ours, From: 256, FromRoot: ours, To: 512, ToRoot: ours}
 	chain := &Chain{Paths: []string{"newest"}, about: []backup.About{newest}}
 
 	for name, c := range map[string]struct {
@@ -59,18 +62,48 @@ func TestChainNamesOlderFilesOfAnotherHistory(t *testing.T) {
 		isNamed bool
 	}{
 		"a twin":             {newest, false},
-		"a beginning":        {backup.About{Size: 300, Root: theirs, To: 256, ToRoot: ours}, false},
-		"made by 1.9":        {backup.About{Size: 520, Root: theirs, To: 512}, false},
-		"another epoch":      {backup.About{Epoch: 2, Size: 601}, false},
-		"a longer log":       {backup.About{Size: 601}, true},
-		"a later tree":       {backup.About{Tree: "2028", Size: 1, To: 700}, true},
-		"another root":       {backup.About{Size: 600, Root: theirs}, true},
-		"another last tile":  {backup.About{Size: 520, To: 512, ToRoot: theirs}, true},
-		"another first tile": {backup.About{Size: 300, To: 256, ToRoot: theirs}, true},
+		"a beginning":        {backup.About{Epoch: 2, Size: 300, Root: theirs, To: 256, ToRoot: ours}, false},
+		"made by 1.9":        {backup.About{Epoch: 2, Size: 520, Root: theirs, To: 512}, false},
+		"an earlier epoch":   {backup.About{Size: 601}, false},
+		"a rival's epoch":    {backup.About{Epoch: 3, Size: 10}, true},
+		"a longer log":       {backup.About{Epoch: 2, Size: 601}, true},
+		"a later tree":       {backup.About{Epoch: 2, Tree: "2028", Size: 1, To: 700}, true},
+		"another root":       {backup.About{Epoch: 2, Size: 600, Root: theirs}, true},
+		"another last tile":  {backup.About{Epoch: 2, Size: 520, To: 512, ToRoot: theirs}, true},
+		"another first tile": {backup.About{Epoch: 2, Size: 300, To: 256, ToRoot: theirs}, true},
 	} {
 		err := checkOneHistory(chain, []storedBackup{{name, c.about}})
 		if got := err != nil && strings.Contains(err.Error(), name); got != c.isNamed {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRestoreAsksWhichOfTwoHistories(t *testing.T) {
+	c := &config.Backup{To: t.TempDir()}
+	in, err := openStore(c, c.To)
+	rig.Check(t, err)
+	for day, size := range []int64{200, 100} { // the disks were rolled back after the first day
+		var file bytes.Buffer
+		about := backup.About{Size: size, Entry: uint64(day), State: make([]byte, 32), Root: make([]byte, 32)}
+		w, err := backup.Create(&file, about, func([]byte) ([]byte, error) { return make([]byte, 32), nil })
+		rig.Check(t, err)
+		rig.Check(t, w.Close())
+		_, err = in.put(t.Context(), nameOfDay(day), &file)
+		rig.Check(t, err)
+	}
+
+	newest, err := Find(t.Context(), c, []string{c.To})
+	rig.Check(t, err)
+	if err := newest.CheckHistoryIsChosen(); err == nil || !strings.Contains(err.Error(), nameOfDay(0).String()) {
+		t.Errorf("with the folder alone: %v", err)
+	}
+
+	for day, size := range []int64{200, 100} {
+		chosen, err := Find(t.Context(), c, []string{c.To, nameOfDay(day).String()})
+		rig.Check(t, err)
+		if err := chosen.CheckHistoryIsChosen(); err != nil || chosen.Newest().Size != size {
+			t.Errorf("naming the backup of day %d gives one of %d entries: %v", day, chosen.Newest().Size, err)
 		}
 	}
 }

@@ -37,12 +37,15 @@ type Schedule struct {
 	hasCompared          bool      // separateForeign has succeeded once
 	hasSupersededForeign bool      // this node has made a backup since it found foreign ones
 	listedAt             time.Time // by haveFilesChanged
+
+	newest backup.About // of known, if it can be restored
+	pace   revocationPace
 }
 
 // NewSchedule tells the node that it has a schedule. Call it before the node answers for its status.
 func NewSchedule(c config.Backup, n *node.Node, log hclog.Logger) *Schedule {
 	n.LastBackup.Store(&node.LastBackup{Unknown: true})
-	s := &Schedule{Backup: c, Node: n, Log: log, verified: map[string]fileStamp{}}
+	s := &Schedule{Backup: c, Node: n, Log: log, verified: map[string]fileStamp{}, pace: revocationPace{every: c.Every}}
 	if !strings.HasPrefix(c.To, s3Scheme) {
 		s.folder = newFolder(c.To)
 	}
@@ -76,7 +79,7 @@ const firstRetry = time.Minute
 const catchUpPause, maxCatchUps = 2 * time.Second, 10
 
 // Run makes the backups that are due until ctx ends. It looks at once when the epoch, the keys, the operators,
-// the root or the voters have changed, and when a file has come, gone or changed.
+// the root or the voters have changed, when a file has come, gone or changed, and after a revocation.
 func (s *Schedule) Run(ctx context.Context) {
 	var next time.Time
 	var served backup.About // the present at the last look, if the node could make backups then
@@ -85,7 +88,8 @@ func (s *Schedule) Run(ctx context.Context) {
 		present, err := s.describeCurrentState()
 		usable := s.Node.Usable() == nil
 		hasChanged := !hasSameBasis(served, present) || hasOtherVoters(served, present)
-		if err == nil && (time.Now().After(next) || usable && hasChanged || s.haveFilesChanged(ctx)) {
+		isRevoked := err == nil && usable && s.isDueForRevocation(present)
+		if err == nil && (time.Now().After(next) || (usable && hasChanged) || isRevoked || s.haveFilesChanged(ctx)) {
 			if served = present; !usable {
 				served = backup.About{}
 			}
@@ -105,6 +109,9 @@ func (s *Schedule) Run(ctx context.Context) {
 				pause, retry = min(retry, usual), min(2*retry, usual)
 			}
 			s.publishStatus(ctx, present, err)
+			if isRevoked {
+				s.pace.triedAt = time.Now()
+			}
 			next = time.Now().Add(pause + rand.N(pause))
 		}
 		select {
@@ -129,6 +136,8 @@ func (s *Schedule) describeCurrentState() (backup.About, error) {
 
 func (s *Schedule) publishStatus(ctx context.Context, present backup.About, err error) {
 	newest, _ := findNewestRestorable(s.known, present, time.Time{})
+	s.newest = newest
+
 	status := &node.LastBackup{Made: newest.Made, Err: err, Every: s.Every, IsUncompared: !s.hasCompared}
 	if len(s.foreign) > 0 {
 		status.Foreign = s.describeForeign()
@@ -184,7 +193,8 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 		return errors.Join(damage, trouble)
 	}
 	newest, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every))
-	if !due && damage == nil && !s.mustSupersedeForeign(newest) {
+	s.newest = newest
+	if !due && damage == nil && !s.mustSupersedeForeign(newest) && !s.isDueForRevocation(present) {
 		return trouble
 	}
 	from := nextLogStart(s.known, present, s.Keep)
@@ -196,7 +206,9 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	}
 
 	s.publishStatus(ctx, present, cmp.Or(damage, s.Node.LastBackup.Load().Err)) // a large backup takes minutes
+	began := time.Now()
 	made, err := s.createBackup(ctx, in, from)
+	s.pace.lastTook = time.Since(began)
 	if err != nil {
 		return errors.Join(err, trouble, damage)
 	}

@@ -4,15 +4,26 @@ import (
 	"fmt"
 	"time"
 
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/cluster/account"
 )
 
-// SayRestoreEffects ends a restore.
-func SayRestoreEffects(say func(string, ...any), e account.Epoch) {
+// SayRestoreEffects ends a restore. repeated is nil if it had no export.
+func SayRestoreEffects(say func(string, ...any), e account.Epoch, repeated *revocation.List) {
 	e.Gap = max(e.Gap, account.Time(time.Now().UnixMilli())) // the node's first start moves it: see machine.StopFormer
 	say("what people will notice:")
 	for _, line := range describeRestoreEffects(e, time.Now()) {
 		say("- %s", line)
+	}
+
+	if repeated == nil {
+		say("all later changes are lost. Repeat removals, reports of lost devices, and suspensions of accounts and of clients " +
+			"at once. Also repeat each stricter policy or access rule, and each `strongroom client withhold-names`")
+	} else {
+		say("revocations that were repeated: %d. All other changes are lost", len(repeated.Items))
+		for _, sentence := range repeated.Unresolved {
+			say("- not repeated: %s", sentence)
+		}
 	}
 	say("if you abandon this restore, erase this node. If it starts within a day, it can stop the cluster that you keep")
 }
@@ -41,8 +52,6 @@ func describeRestoreEffects(e account.Epoch, now time.Time) []string {
 		"Open sign-ins and recoveries have ended, and no browser is trusted.",
 		"Clients that have renewed their key since the restored state catch up at their next request, or with `strongroom client renew`.",
 		"Clients that were admitted since, or renew with a program of their own, are refused (403) until operators admit them again.",
-		"All later changes are lost. Repeat removals, reports of lost devices, and suspensions of accounts and of clients at once.",
-		"Also repeat each stricter policy or access rule, and each `strongroom client withhold-names`.",
 		fmt.Sprintf("Scheduled erasures of managed accounts wait for %d days. "+
 			"If you took a deletion back in the lost period, repeat `strongroom account resume` before then.",
 			account.DefaultRemovalDays),

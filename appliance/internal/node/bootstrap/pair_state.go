@@ -136,14 +136,17 @@ func (n *waitingNode) restoreState(first *daemon.Node) (rosterChanges [][]byte, 
 		if err != nil {
 			return nil, err
 		}
-		epoch = datadir.EpochRecord{Format: 1, Cluster: n.order.ClusterID, Order: machine.Encode(n.order.Proposal), Identity: id}
+		epoch = datadir.EpochRecord{
+			Format: 1, Cluster: n.order.ClusterID, Order: machine.Encode(n.order.Proposal),
+			Revocations: machine.Encode(n.order.Revocations), Identity: id,
+		}
 		if err := epoch.Write(dir); err != nil {
 			return nil, err
 		}
 		failpoint.Hit("pairing-restored")
 	}
 	n.Progress("beginning the epoch")
-	return nil, beginEpoch(n.ctx, first, engineConfig, &epoch)
+	return nil, beginEpoch(n.ctx, first, engineConfig, &epoch, n.Version)
 }
 
 func checkIDsAreNew(s machine.State, act *machine.BeginEpoch) error {

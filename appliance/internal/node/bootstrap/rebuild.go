@@ -91,7 +91,7 @@ func newRestoreEngine(cfg *config.Config, n *daemon.Node, say func(string, ...an
 }
 
 // beginEpoch has a node whose disk is ready go on alone. It leaves the node's engine open, and can be repeated.
-func beginEpoch(ctx context.Context, n *daemon.Node, engineConfig engine.Config, e *datadir.EpochRecord) error {
+func beginEpoch(ctx context.Context, n *daemon.Node, engineConfig engine.Config, e *datadir.EpochRecord, release string) error {
 	if err := engine.GoOnAlone(engineConfig); err != nil {
 		return err
 	}
@@ -99,5 +99,5 @@ func beginEpoch(ctx context.Context, n *daemon.Node, engineConfig engine.Config,
 	if err := n.Identity.Write(filepath.Dir(engineConfig.DataDir)); err != nil {
 		return err
 	}
-	return n.BeginEpoch(ctx, e.Order)
+	return n.BeginEpoch(ctx, e, release)
 }

@@ -19,6 +19,7 @@ import (
 	"strongroom.internal/appliance/internal/node/daemon"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/durable"
@@ -34,15 +35,18 @@ type Restore struct {
 	Files      []string // none: the disk of this node
 	Approvals  []string
 	Checkpoint string
+	Exports    revocation.Request
 	Safe       *safe.Safe
-	Overrides  bool // see machine.BeginEpoch
+	Overrides  bool   // see machine.BeginEpoch
+	Version    string // of this program
 
 	cfg   *config.Config
 	log   hclog.Logger
 	pool  *hsm.Pool
 	chain *backups.Chain // that Files stand for
 
-	rehearsal []byte // see datadir.EpochRecord
+	rehearsal   []byte           // see datadir.EpochRecord
+	revocations *revocation.List // nil without an export
 }
 
 // Run does one step after the other. If it is interrupted, it can be repeated from the beginning.
@@ -74,10 +78,10 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		}
 	}
 	o.Say("beginning the epoch")
-	if err := beginEpoch(ctx, n, engineConfig, &e); err != nil {
+	if err := beginEpoch(ctx, n, engineConfig, &e, o.Version); err != nil {
 		return nil, err
 	}
-	for _, name := range []string{datadir.EpochText, datadir.JoinFile, datadir.EpochFile} {
+	for _, name := range []string{datadir.EpochText, datadir.RevocationsText, datadir.JoinFile, datadir.EpochFile} {
 		if err := durable.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("removing the progress files after the restore: %w", err)
 		}
@@ -91,7 +95,11 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		o.Say("set \"epoch\": %d in the safe's %s, unless it has that or a higher number. Otherwise, a later restore of an older "+
 			"backup gets this epoch again, and codes that were sent in it could work twice", epoch.Number, safe.RosterFile)
 	}
-	SayRestoreEffects(o.Say, epoch)
+	revocations, err := revocation.DecodeList(e.Revocations)
+	if err != nil {
+		return nil, err
+	}
+	SayRestoreEffects(o.Say, epoch, revocations)
 	return newMembership(o.cfg, &n.Identity.Identity), nil
 }
 
@@ -147,6 +155,9 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	if err != nil {
 		return nil, err
 	}
+	if err := files.CheckHistoryIsChosen(); err != nil {
+		return nil, err
+	}
 	o.chain = files
 	a := files.Newest()
 	contents, err := o.openBackupInSafe(ctx, a.Cluster)
@@ -167,16 +178,16 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	act.Missing = files.ListMissingEntries()
 	from := &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes}
 	if contents != nil {
-		from.members = contents.Members
+		from.members, o.revocations = contents.Members, contents.Revocations
 	}
 	return from, nil
 }
 
 // openBackupInSafe finds what would stop the restore, before the node gets any key. The first run only writes the text,
-// so the safe may stay locked away until operators have signed. Then it returns nil.
+// so without an export, the safe may stay locked away until operators have signed. Then it returns nil.
 func (o *Restore) openBackupInSafe(ctx context.Context, clusterID string) (*safe.BackupContents, error) {
 	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil {
-		if len(o.Approvals) > 0 || errors.Is(err, safe.ErrIsNode) {
+		if len(o.Approvals) > 0 || !o.Exports.IsEmpty() || errors.Is(err, safe.ErrIsNode) {
 			return nil, err
 		}
 		o.Say("the safe doesn't open, and the next run needs it: %v", err)
@@ -184,12 +195,14 @@ func (o *Restore) openBackupInSafe(ctx context.Context, clusterID string) (*safe
 	}
 
 	rehearsal, err := o.Safe.RehearseApart(ctx, safe.RehearsalRequest{
-		ClusterID: clusterID, Backups: o.Files, Bucket: o.cfg.Backup, Earlier: o.rehearsal,
+		ClusterID: clusterID, Backups: o.Files, Bucket: o.cfg.Backup, Exports: o.Exports, Earlier: o.rehearsal,
 	})
 	if err != nil {
 		return nil, err
 	}
-	o.rehearsal = machine.Encode(rehearsal)
+	kept := *rehearsal
+	kept.Contents.Revocations = nil // the record has those
+	o.rehearsal = machine.Encode(kept)
 
 	contents := &rehearsal.Contents
 	if slices.ContainsFunc(contents.Members, func(m machine.Member) bool { return m.ID == o.cfg.Node.ID }) {
@@ -199,7 +212,7 @@ func (o *Restore) openBackupInSafe(ctx context.Context, clusterID string) (*safe
 }
 
 // sourceFromOwnDisk describes the disk of the only node that is left.
-func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err error) {
+func (o *Restore) sourceFromOwnDisk(ctx context.Context) (from *restoreSource, err error) {
 	id, err := datadir.ReadIdentity(o.cfg.Node.DataDir)
 	if err != nil {
 		return nil, fmt.Errorf("%w. On a new node, name a backup", err)
@@ -234,6 +247,10 @@ func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err e
 		if info := o.pool.Info(); info.Leaks != "" { // operators must read them, also if none was known at the join
 			from.act.Member.Module = machine.DescribeModule(info)
 		}
+		if err == nil && !o.Exports.IsEmpty() {
+			baseline := &revocation.Baseline{TrustDomain: id.TrustDomain, Head: head, Epoch: epoch.Number}
+			o.revocations, err = o.findRevocationsSinceDisk(ctx, s, baseline)
+		}
 		return err
 	})
 	o.Say("the newest operators that this node knows are: %s. If others have taken their place since, this node has missed it. Then "+
@@ -251,17 +268,28 @@ func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource)
 		}
 	}
 	var p machine.Proposal
-	reserved := false
+	var last Draft
 	if e.Order != nil {
-		if err := machine.Decode(e.Order, &p); err != nil {
+		revocations, err := revocation.DecodeList(e.Revocations)
+		if err := errors.Join(err, machine.Decode(e.Order, &p)); err != nil {
 			return nil, fmt.Errorf("reading %s: %w", datadir.EpochFile, err)
 		}
+		last = Draft{Act: p.Act.BeginEpoch, Revocations: revocations}
+	}
+	draft := Draft{Act: &from.act, Revocations: o.revocations}
+	if err := draft.AdoptRevocations(last); err != nil {
+		return nil, err
+	}
+	o.revocations = draft.Revocations
+
+	reserved := false
+	if e.Order != nil {
 		was := *p.Act.BeginEpoch
 		from.act.Off = was.Off
 		if was.Number >= from.act.Number {
 			from.act.Number, reserved = was.Number, true
 		}
-		if o.Checkpoint == "" {
+		if from.act.Known == "" {
 			from.act.Known = was.Known
 		}
 		if p.Roster != from.roster.Number && len(o.Approvals) > 0 {
@@ -279,7 +307,7 @@ func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource)
 	}
 	from.act.Off = now
 	p = NewProposal(machine.Command{BeginEpoch: &from.act}, &from.roster, now)
-	*e = datadir.EpochRecord{Format: 1, Cluster: from.cluster, Order: machine.Encode(p)}
+	*e = datadir.EpochRecord{Format: 1, Cluster: from.cluster, Order: machine.Encode(p), Revocations: machine.Encode(o.revocations)}
 	return &p, nil
 }
 
@@ -294,6 +322,14 @@ func (o *Restore) collectApprovals(from *restoreSource, p *machine.Proposal) err
 		return fmt.Errorf("writing the file that operators have to sign: %w", err)
 	}
 	fmt.Fprint(o.Err, p.Text)
+	ShowRevocations(o.Terminal, o.revocations)
+	if o.revocations != nil {
+		listPath := filepath.Join(o.cfg.Node.DataDir, datadir.RevocationsText)
+		if err := durable.WriteFile(listPath, []byte(o.revocations.Text()), 0o600); err != nil {
+			return fmt.Errorf("writing the list that operators have to read: %w", err)
+		}
+		o.Say("give the other operators %s too. Its SHA-256 is in the text that they sign", listPath)
+	}
 	return term.WithExit(term.ExitRefused, fmt.Errorf("%d of %d operators have approved it. Others read and sign %s with `ssh-keygen -Y sign -n %s "+
 		"-f KEY %s`. Then run this command again, with each signature as --approval", len(p.Yes), p.Needed, path, machine.ActNamespace, datadir.EpochText))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/appliance/internal/node/datadir"
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
@@ -42,19 +43,31 @@ func (n *Node) CreateCluster(ctx context.Context, command []byte) error {
 	return nil
 }
 
-// BeginEpoch starts the engine, and proposes the order unless the epoch has begun already.
-func (n *Node) BeginEpoch(ctx context.Context, order []byte) error {
-	if err := n.commitEpoch(ctx, order); err != nil {
+// BeginEpoch starts the engine, and proposes the order unless the epoch has begun already. Then it repeats the
+// revocations that the order names. release is that of this program.
+func (n *Node) BeginEpoch(ctx context.Context, e *datadir.EpochRecord, release string) error {
+	var order machine.Proposal
+	if err := machine.Decode(e.Order, &order); err != nil {
+		return fmt.Errorf("reading %s: %w", datadir.EpochFile, err)
+	}
+	revocations, err := revocation.DecodeList(e.Revocations)
+	if err == nil {
+		err = revocations.CheckIsSigned(order.Act.BeginEpoch)
+	}
+	if err != nil {
+		return fmt.Errorf("reading %s: %w", datadir.EpochFile, err)
+	}
+
+	if err := n.commitEpoch(ctx, &machine.Restore{Order: order}); err != nil {
 		return err
+	}
+	if err := n.repeatRevocations(ctx, revocations, release); err != nil {
+		return fmt.Errorf("repeating the revocations: %w", err)
 	}
 	return n.noteNewEpoch(ctx)
 }
 
-func (n *Node) commitEpoch(ctx context.Context, order []byte) error {
-	r := &machine.Restore{}
-	if err := machine.Decode(order, &r.Order); err != nil {
-		return fmt.Errorf("reading %s: %w", datadir.EpochFile, err)
-	}
+func (n *Node) commitEpoch(ctx context.Context, r *machine.Restore) error {
 	c, err := n.engineConfig()
 	if err != nil {
 		return err

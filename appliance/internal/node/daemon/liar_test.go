@@ -31,7 +31,7 @@ import (
 func TestOneLyingNodeOpensNoKeysOnlyAccount(t *testing.T) {
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir()})
 	passkeys := func(p *wire.Policy) { p.PasskeyRPID, p.PasskeyOrigins, p.ResetByCode = rpID, []string{origin}, true }
-	x, managed := r.Tenant(t, passkeys), r.Tenant(t, passkeys, func(p *wire.Policy) { p.Managed = true })
+	x, managed := r.Tenant(t, passkeys), r.Tenant(t, passkeys, func(p *wire.Policy) { p.Managed, p.NoResetWait = true, true })
 	l := takeOver(t, r)
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
@@ -88,11 +88,18 @@ func getsIn(t *testing.T, front *client.Passkeys, name string, lie func(client.A
 	return err == nil
 }
 
-// onlyWithoutReceipts wants a lie to work at a front-end that checks no receipts, and at no other.
+// onlyWithoutReceipts wants a lie to work at a front-end that checks no receipts, and at no other. One that hasn't named
+// its tenant checks them for passkeys.
 func onlyWithoutReceipts(t *testing.T, alice *person, lie func(client.Attempt) wire.Verification) {
 	t.Helper()
-	if !getsIn(t, &client.Passkeys{Client: alice.frontEnd(t).Client}, alice.Account, lie) {
-		t.Error("control: the lie doesn't work without receipts")
+	isPasskey := false
+	isIn := getsIn(t, &client.Passkeys{Client: alice.frontEnd(t).Client}, alice.Account, func(a client.Attempt) wire.Verification {
+		proof := lie(a)
+		isPasskey = proof.Passkey != ""
+		return proof
+	})
+	if isIn == isPasskey {
+		t.Errorf("at a front-end with default settings, the lie works: %t", isIn)
 	}
 	if getsIn(t, alice.frontEnd(t), alice.Account, lie) {
 		t.Error("the lie works")
@@ -234,8 +241,8 @@ func offersItsOwnAccount(t *testing.T, alice, mallory *person) {
 		if got := getsIn(t, front, alice.Account, func(a client.Attempt) wire.Verification {
 			alice.accepts(t, alice.receipt(mallory.assert(a.SignIn, mallory.keys[0].Get(rpID, origin, a.Challenge))))
 			return mallory.proof(a)
-		}); got != (tenant == "") {
-			t.Errorf("with the tenant %q, the liar gets in: %t", tenant, got)
+		}); got {
+			t.Errorf("with the tenant %q, the liar gets in", tenant)
 		}
 	}
 }

@@ -46,6 +46,8 @@ const JoinFile = "join.json"
 const (
 	EpochFile = "begin-epoch.json"
 	EpochText = "begin-epoch.txt" // what operators sign
+
+	RevocationsText = "revocations.txt" // the list whose hash is in EpochText
 )
 
 // EpochRecord has the progress of a restore. It is removed at the end.
@@ -55,6 +57,8 @@ type EpochRecord struct {
 	Order   []byte `json:"order"` // machine.Proposal, CBOR
 	// Rehearsal is the safe's signed result of reading the backup, in CBOR. It saves the next run from repeating that.
 	Rehearsal []byte `json:"rehearsal,omitempty"`
+	// Revocations is the revocation.List that the order names, in CBOR.
+	Revocations []byte `json:"revocations,omitempty"`
 	// Identity is set when the disk is ready. From then on, this node can't serve before the epoch has begun.
 	Identity *node.Identity `json:"identity,omitempty"`
 }

@@ -11,6 +11,7 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -23,6 +24,8 @@ type Order struct {
 	Proposal    machine.Proposal `cbor:"4,keyasint"`
 	// RosterChanges lead from a backup's roster to Roster, if that is newer.
 	RosterChanges [][]byte `cbor:"5,keyasint,omitempty"`
+	// Revocations is the list that a restore's act names; nil if it names none.
+	Revocations *revocation.List `cbor:"6,keyasint,omitempty"`
 }
 
 // Validate checks that the order's text says what the order does.
@@ -36,6 +39,11 @@ func (o *Order) Validate() error {
 	if create := o.Proposal.Act.CreateCluster; create != nil {
 		if create.TrustDomain != o.TrustDomain || !bytes.Equal(machine.Encode(create.Roster), machine.Encode(o.Roster)) {
 			return errors.New("the request's operators or trust domain differ from the text to be signed")
+		}
+	}
+	if restore := o.Proposal.Act.BeginEpoch; restore != nil {
+		if err := o.Revocations.CheckIsSigned(restore); err != nil {
+			return err
 		}
 	}
 	text, err := o.Roster.OrderText(o.ClusterID, &o.Proposal)

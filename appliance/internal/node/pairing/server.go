@@ -14,6 +14,7 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/appliance/internal/base/httpserver"
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -134,7 +135,7 @@ func (s *Server) handleClaim(operator []byte, secret Secret) (None, error) {
 }
 
 // maxMessage bounds a request or an answer, in bytes.
-const maxMessage = 2 * BackupPartSize
+const maxMessage = 2*BackupPartSize + revocation.MaxListSize
 
 // Serve answers until ctx ends, and closes the socket. The certificate has the node's identity key, and no authority.
 func (s *Server) Serve(ctx context.Context, socket *net.TCPListener, certificate *tls.Certificate) error {

@@ -10,6 +10,8 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/module"
+	"strongroom.internal/appliance/internal/node/revocation"
+	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
@@ -29,6 +31,8 @@ type BackupContents struct {
 	RosterChanges [][]byte
 	Safes         []machine.SafeStatement
 	RecoveryKeys  machine.RecoveryKeys
+
+	Revocations *revocation.List // nil unless an export was given
 }
 
 // FindBackups is backups.Find for the safe's cluster. The safe needn't be open.
@@ -50,9 +54,29 @@ func (s *Safe) FindBackups(ctx context.Context, bucket *config.Backup, named []s
 }
 
 // OpenBackup reads a whole backup in the open safe, and unwraps the cluster's keys. It refuses what a node would refuse in
-// a restore, and writes nothing. Both a drill and a restore begin with it.
-func (s *Safe) OpenBackup(ctx context.Context, files *backups.Chain) (*BackupContents, error) {
-	return s.readBackup(ctx, files, func(_, _ []byte) {})
+// a restore, and writes nothing. If an export is named, it also finds what was revoked after the backup.
+func (s *Safe) OpenBackup(ctx context.Context, files *backups.Chain, exports revocation.Request) (*BackupContents, error) {
+	if exports.IsEmpty() {
+		return s.readBackup(ctx, files, backupVisitor{})
+	}
+
+	about := files.Newest()
+	baseline := &revocation.Baseline{TrustDomain: about.TrustDomain, Epoch: about.Epoch, Head: audit.Head{
+		Tree: about.Tree, First: about.NextIndex() - about.Size, Size: about.Size, Root: [audit.HashSize]byte(about.Root),
+	}}
+	contents, err := s.readBackup(ctx, files, backupVisitor{addRecord: baseline.AddRecord, readCluster: baseline.ReadCluster})
+	if err != nil {
+		return nil, err
+	}
+
+	contents.Revocations, err = exports.BuildList(ctx, baseline, s.Say)
+	return contents, err
+}
+
+// backupVisitor has optional functions that see a backup's state while it is read.
+type backupVisitor struct {
+	addRecord   func(key, value []byte)
+	readCluster func(machine.State) error // comes last. The state lacks the records that are machine.Bulk
 }
 
 // requireKeyVersions returns the open safe's versions of the wrapping key, or an error if it has none.
@@ -64,8 +88,8 @@ func (s *Safe) requireKeyVersions(ctx context.Context) ([]uint32, error) {
 	return versions, err
 }
 
-// readBackup is OpenBackup with a function that sees each record of the state.
-func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(key, value []byte)) (*BackupContents, error) {
+// readBackup reads a whole backup, and tries the cluster's keys. Both a drill and a restore begin with it.
+func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visitor backupVisitor) (*BackupContents, error) {
 	versions, err := s.requireKeyVersions(ctx)
 	if err != nil {
 		return nil, err
@@ -82,7 +106,9 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 	}
 
 	skip := func(key, value []byte) bool {
-		visit(key, value)
+		if visitor.addRecord != nil {
+			visitor.addRecord(key, value)
+		}
 		return machine.Bulk(key)
 	}
 	check := func(r engine.Reader) error {
@@ -92,6 +118,11 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 		}
 		if err := checkHasVersions(versions, contents.Basis.Keys); err != nil {
 			return err
+		}
+		if visitor.readCluster != nil {
+			if err := visitor.readCluster(state); err != nil {
+				return err
+			}
 		}
 		return s.tryClusterKeys(ctx, state)
 	}

@@ -93,7 +93,7 @@ func (s *Safe) RunDrill(ctx context.Context, d *Drill, bucket *config.Backup, na
 	}
 
 	var sample seedSample
-	contents, err := s.readBackup(ctx, d.Files, sample.addRecord)
+	contents, err := s.readBackup(ctx, d.Files, backupVisitor{addRecord: sample.addRecord})
 	if contents != nil && contents.Level > machine.Known { // its records would look damaged
 		d.IsInconclusive = true
 		return fmt.Errorf("the backup has feature level %d, and this program knows %d. "+

@@ -9,6 +9,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/module"
+	"strongroom.internal/appliance/internal/node/revocation"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -22,8 +23,10 @@ type Rehearsal struct {
 
 // textToSign ties the result to the backup's files, and to the safe's versions of the wrapping key.
 func (r *Rehearsal) textToSign(files []byte, versions []uint32) string {
+	contents := r.Contents
+	contents.Revocations = nil // operators sign those
 	return fmt.Sprintf("strongroom rehearsal v1\nfiles: %x\nversions in the safe: %v\ncontents: SHA-256 %x\n",
-		files, versions, sha256.Sum256(machine.Encode(r.Contents)))
+		files, versions, sha256.Sum256(machine.Encode(contents)))
 }
 
 // RehearsalRequest names a backup to open in the safe.
@@ -31,11 +34,12 @@ type RehearsalRequest struct {
 	ClusterID string
 	Backups   []string // files, or one folder or bucket
 	Bucket    config.Backup
+	Exports   revocation.Request
 	Earlier   []byte // the Rehearsal of the last run, in CBOR; may be nil
 }
 
 // RehearseApart is OpenBackup for a process that has a node's module open. It returns the earlier result if neither
-// the files nor the safe have changed.
+// the files nor the safe have changed, and no export is named.
 func (s *Safe) RehearseApart(ctx context.Context, q RehearsalRequest) (*Rehearsal, error) {
 	if len(q.Earlier) > maxRequest/2 {
 		q.Earlier = nil
@@ -58,13 +62,13 @@ func (s *Safe) rehearse(ctx context.Context, q RehearsalRequest) (*Rehearsal, er
 	var r Rehearsal
 	versions, errVersions := s.wrappingKeyVersions(ctx) // OpenBackup explains these two errors
 	key, errKey := module.IdentityKey(ctx, s.pool)
-	hasEarlier := errors.Join(errVersions, errKey, machine.Decode(q.Earlier, &r)) == nil
+	hasEarlier := q.Exports.IsEmpty() && errors.Join(errVersions, errKey, machine.Decode(q.Earlier, &r)) == nil
 	if hasEarlier && machine.Signed(key, r.textToSign(fingerprint, versions), r.Signature) {
 		s.Say("this safe has already checked the backup")
 		return &r, nil
 	}
 
-	contents, err := s.OpenBackup(ctx, files)
+	contents, err := s.OpenBackup(ctx, files, q.Exports)
 	if err != nil {
 		return nil, err
 	}
