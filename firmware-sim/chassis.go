@@ -2,6 +2,7 @@ package firmwaresim
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
@@ -61,6 +62,9 @@ func (c *Chassis) provision(ctx context.Context) error {
 	if err == nil && !c.rack.usesPairing {
 		err = c.copyApprovalKey()
 	}
+	if err == nil && c.chip != nil && !c.rack.measured {
+		err = os.WriteFile(c.PINFile(), []byte(rand.Text()+"\n"), 0o600)
+	}
 	if err == nil {
 		err = c.writeConfig()
 	}
@@ -76,10 +80,11 @@ func (c *Chassis) provision(ctx context.Context) error {
 // writeConfig writes the configuration of the node.
 func (c *Chassis) writeConfig() error {
 	var boot [][2]string
+	_, noPIN := os.Stat(c.PINFile()) // the TPMs of older racks have none
+	if c.chip != nil && (noPIN == nil || c.rack.measured) {
+		boot = [][2]string{{"pin_file", c.PINFile()}} // in the table before
+	}
 	if c.rack.measured {
-		if c.chip != nil {
-			boot = [][2]string{{"pin_file", c.PINFile()}} // in the table before
-		}
 		boot = append(boot, [][2]string{
 			{"[boot]"},
 			{"tpm", c.tpm.socketPath()},

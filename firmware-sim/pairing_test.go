@@ -60,9 +60,8 @@ func TestRackOfTPMsIsCreatedExtendedAndRestoredByPairing(t *testing.T) {
 	check(err)
 	check(r.Up(ctx))
 	status, err := r.RunAs(ctx, r.OperatorNamed("carol"), "", "cluster", "status", "--output", "json")
-	check(err)
-	if !strings.Contains(status, `"no-pin"`) {
-		t.Errorf("the status doesn't say that these TPMs have no PIN:\n%s", status)
+	if !strings.Contains(status, "no backup") || strings.Contains(status, `"no-pin"`) {
+		t.Errorf("the status must ask for a backup, and for no PIN: %v\n%s", err, status)
 	}
 
 	check(r.Join(ctx, r.Spare))

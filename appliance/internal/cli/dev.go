@@ -3,13 +3,12 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/dev"
 	"strongroom.internal/appliance/internal/base/term"
 )
 
 func newDevCommand(t *term.Terminal, version string) *cobra.Command {
-	o := dev.Options{Version: version, Policy: wire.Policy{AllowReveal: true}}
+	o := dev.Options{Version: version, Policy: dev.DefaultPolicy()}
 	var accounts, settings []string
 	var policyFile string
 	c := &cobra.Command{

@@ -28,14 +28,6 @@ const (
 	curlFile    = "curl"
 )
 
-// demoPolicy lets a developer try the API's features, with short waits between SMS.
-var demoPolicy = wire.Policy{
-	AllowReveal: true, OpenEnrolment: true, // for ensureAuthenticator
-	TellSpent: true, TellPhones: true, AllowAppPasswords: true,
-	CodeDomain: "example.com", SendCooldownSeconds: 5, SendsPerSignIn: 20, SendsPerPhone: 20, SendsPerAccount: 40,
-	AllowRecovery: true, RecoveryHours: map[string]int{"phone_code": 5 * 24, "email": 2 * 24, "password": 24},
-}
-
 // demo is an account with an authenticator whose seed we know, because the demo tenant's policy allows QR codes. The
 // seed is on disk for the lines that are printed. The product never does that.
 type demo struct {
@@ -69,7 +61,7 @@ func (d *demo) setUp(ctx context.Context) (err error) {
 	if err := d.retireSite(ctx, operator); err != nil {
 		return fmt.Errorf("retiring the sign-in site of an earlier release: %w", err)
 	}
-	if err := d.rack.Approved(ctx)(operator.PutPolicy(ctx, demoTenant, demoPolicy)); err != nil {
+	if err := d.rack.Approved(ctx)(operator.PutPolicy(ctx, demoTenant, firmwaresim.DemoPolicy())); err != nil {
 		return fmt.Errorf("setting the tenant's policy: %w", err)
 	}
 	frontend, err := d.rack.Client(d.frontend)

@@ -103,20 +103,14 @@ func (c *Company) start(ctx context.Context, printer *messagePrinter) error {
 	return nil
 }
 
-// setUpTenant allows everything that the portal has, with the shortest waits.
+// setUpTenant sets the policy, and keeps the officers of an earlier run.
 func (c *Company) setUpTenant(ctx context.Context, webhooks map[string]wire.Webhook) error {
 	operator, err := c.rack.Client(c.rack.Operator())
 	if err != nil {
 		return err
 	}
 	defer operator.Close()
-	c.policy = wire.Policy{
-		AllowReveal: true, AllowAppPasswords: true, TellPhones: true, SendCooldownSeconds: 5, SendsPerPhone: 20, SendsPerAccount: 40,
-		PasskeyRPID: "localhost", PasskeyOrigins: []string{c.portalURL},
-		AllowRecovery: true, RecoveryWaitDays: 2, RecoveryFloorDays: 1, RecoveryHours: map[string]int{"phone_code": 12, "device": 24},
-		AllowWebReset: true, WebResetDays: 1,
-		Managed: true, OfficerOrigins: []string{c.deskURL},
-	}
+	c.policy = firmwaresim.CompanyPolicy(c.portalURL, c.deskURL)
 	if former, err := operator.GetTenant(ctx, Tenant); err == nil {
 		c.policy.Officers = former.Policy.Officers
 	}

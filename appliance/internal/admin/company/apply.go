@@ -223,9 +223,6 @@ func (a *Apply) addClusterChanges(ctx context.Context, result *Result) error {
 		return err
 	}
 
-	for _, identity := range r.listSearchingSIEMs() {
-		result.addChange("cluster: withhold the search by account name from %s", identity)
-	}
 	for _, change := range p.summary {
 		result.addChange("cluster: %s", change)
 	}
@@ -244,16 +241,6 @@ func (a *Apply) needDoor(door string, result *Result) {
 	}
 }
 
-// listSearchingSIEMs names the SIEM's connectors that can still search the log by account name.
-func (r *run) listSearchingSIEMs() (identities []string) {
-	for _, key := range r.want.keys {
-		if known := r.has.findClient(key.PublicKey); key.NoNameSearch && known != nil && !known.NoNameSearch {
-			identities = append(identities, known.Identity)
-		}
-	}
-	return slices.Compact(identities)
-}
-
 // makeChanges closes before it opens: at each moment, somebody gets in only if the old or the new file allows it.
 func (a *Apply) makeChanges(ctx context.Context, result *Result) (err error) {
 	r := a.run
@@ -269,11 +256,6 @@ func (a *Apply) makeChanges(ctx context.Context, result *Result) (err error) {
 	if commands, err := a.closeFirst(ctx); err != nil || commands != nil {
 		result.Next = append(commands, "# then run this apply again")
 		return err
-	}
-	for _, identity := range r.listSearchingSIEMs() {
-		if err := r.restrictClient(ctx, "withhold-names", identity); err != nil {
-			return err
-		}
 	}
 
 	if result.Proposal, err = r.propose(ctx); err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -386,31 +385,6 @@ func TestPlanNamesAGroupWithoutVisibleMembers(t *testing.T) {
 	s.mustRun(f, Apply{}, "access: switches: opens for 3 people")
 	s.approveAll()
 	s.requireAdmitted("switches", "ann ben ida")
-}
-
-func TestSIEMCannotSearchByName(t *testing.T) {
-	s := startSite(t, newGuardedFile(), "")
-	f, alice := newGuardedFile(), s.operators["alice"]
-	f.More = table{"siem": table{"servers": newList("a", "b"), "nodes": newList(s.address), "file": "events"}}
-
-	earlier := client.Folder(s.pathOf("b", "siem"))
-	public, err := earlier.NewKey()
-	rig.Check(t, errors.Join(err, earlier.Finish("siem", alice.Authority)))
-	setup := &wire.TenantSetup{Clients: []wire.SetupClient{{PublicKey: public, Role: roleAuditor, Name: "earlier"}}}
-	proposal, err := alice.Cluster.AdmitClient(t.Context(), wire.ClientRequest{Tenant: "acme", Setup: setup})
-	rig.Check(t, err)
-	_, err = alice.Sign(proposal)
-	rig.Check(t, err)
-	s.approveAll()
-
-	s.mustRun(f, Apply{}, "withhold the search by account name from")
-	s.approveAll()
-	all, err := alice.Cluster.GetClients(t.Context())
-	rig.Check(t, err)
-	withheld := slices.DeleteFunc(all.Clients, func(c wire.Client) bool { return !c.NoNameSearch })
-	if len(withheld) != 2 {
-		t.Errorf("it is withheld from %+v", withheld)
-	}
 }
 
 func TestTrialReadsOnlySecretsOfTheConnectorsUser(t *testing.T) {

@@ -110,7 +110,7 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 			describePeople(accounts.Suspended)))
 	case accounts.IsMassDeparture:
 		confirm := r.confirmCommand(syncs[i], accounts)
-		r.Say("warning: so many people leave that the synchronisation will suspend nobody until you run: %s", confirm)
+		r.Say("warning: so many people leave the group that the synchronisation won't suspend them until you run: %s", confirm)
 	case len(accounts.Suspended) > 0 && opens:
 		a.suspendsLeavers = syncs[i]
 		a.pauseSynchronisation(!p.isEmpty(), result)

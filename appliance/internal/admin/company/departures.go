@@ -79,7 +79,7 @@ func (x *installation) planAccounts(ctx context.Context) error {
 func (x *installation) suspendLeavers(ctx context.Context) error {
 	return x.withSyncPlan(ctx, func(cluster *client.Client, plan *dirsync.Plan) error {
 		if plan.IsMassDeparture() {
-			return dirsync.MassDepartureError{Departures: plan.Departures, Open: plan.Open}
+			return dirsync.MassDepartureError{Vanished: plan.Vanished, Open: plan.Open}
 		}
 
 		for _, step := range plan.Steps {

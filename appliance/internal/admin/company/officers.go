@@ -82,7 +82,9 @@ func decodeOfficers(file config.Report, tables table) (all []officer) {
 		case !node.ValidName(name):
 			report.Addf("the name %s", node.NameRule)
 		case o.Account == "" && len(o.Keys) != 1, len(o.Keys) > machine.MaxOfficerKeys:
-			report.Addf("must be a table with an account and up to %d keys, or with one key", machine.MaxOfficerKeys)
+			report.Addf("must be a table with an account and up to %d keys", machine.MaxOfficerKeys)
+		case o.Account == machine.NoAccount && len(o.Keys) == 0:
+			report.Addf("keys: an officer without an account needs an SSH key")
 		case o.Account != "" && !wire.IsAccountName(o.Account):
 			report.Addf("account: must be the name of an account, of up to %d bytes", wire.MaxAccountName)
 		}
@@ -190,4 +192,16 @@ func describeOfficerChanges(present, wanted []string) (lines []string) {
 		return []string{"officers: another order"}
 	}
 	return lines
+}
+
+// checkNewOfficersHaveAccounts says in the file's terms what the cluster would refuse. Stored entries stay valid.
+func checkNewOfficersHaveAccounts(present, wanted []string) error {
+	officers, err := machine.ParseOfficers(wanted)
+	for _, o := range officers {
+		if o.Account == "" && !slices.Contains(present, o.OfficerEntry()) {
+			return fmt.Errorf("officers: %s: add account = \"NAME\", so that they can't approve the reset of their own "+
+				"account, or account = %q if they have none", o.Name, machine.NoAccount)
+		}
+	}
+	return err
 }

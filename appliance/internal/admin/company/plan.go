@@ -25,6 +25,7 @@ type goal struct {
 // present is what the cluster has.
 type present struct {
 	trustDomain string
+	level       uint32 // the feature level
 	tenant      *wire.Tenant
 	clients     []wire.Client
 }
@@ -102,9 +103,13 @@ func (p *plan) planPolicy(policy wire.Policy, has present) error {
 	if len(changes) == 0 {
 		return nil
 	}
+	if err := checkNewOfficersHaveAccounts(before.Officers, after.Officers); err != nil {
+		return err
+	}
 	policy.Officers = after.Officers // without comments
 	p.change.Policy, p.summary, p.doors = &policy, describePolicyChanges(has.tenant.Policy, policy), listOpenedDoors(has, policy)
-	p.warnings = slices.Concat(p.warnings, describeWeakenings(before, after), policyfile.WarnOfChange(has.tenant.Policy, policy))
+	p.warnings = slices.Concat(p.warnings, describeWeakenings(before, after, has.level),
+		policyfile.WarnOfChange(has.tenant.Policy, policy))
 	p.lines = slices.Concat(p.lines, []string{"part: set-policy", has.tenantLine()}, changes)
 	if len(after.Officers) == 1 && !slices.Equal(before.Officers, after.Officers) {
 		p.warn("a single officer can take over any account; name at least three")
@@ -135,9 +140,6 @@ func (p *plan) planKey(key wire.SetupClient, has present) error {
 	p.summary = append(p.summary, "admit "+identity)
 	p.lines = append(p.lines, "part: admit-client", fmt.Sprintf("role: %+q", key.Role), fmt.Sprintf("client: %+q", identity),
 		"key: SHA-256 "+hashKey(key.PublicKey))
-	if key.NoNameSearch {
-		p.lines = append(p.lines, "searches by account name: no")
-	}
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/policyfile"
+	"strongroom.internal/cluster/account"
 )
 
 func newOfficer(t *testing.T, name string, seed byte) string {
@@ -22,7 +23,7 @@ func newOfficer(t *testing.T, name string, seed byte) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return name + " " + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
+	return name + " account=none " + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
 }
 
 func newGoalAndPresent() (goal, present) {
@@ -30,7 +31,7 @@ func newGoalAndPresent() (goal, present) {
 		keys:     []wire.SetupClient{{PublicKey: []byte("key"), Role: "frontend", Name: "portal-a"}},
 		policy:   wire.Policy{Managed: true},
 		frontend: webhookGoal{url: "https://2fa.acme.example/notices", secret: "whsec_x"},
-	}, present{trustDomain: "test", tenant: &wire.Tenant{Name: "acme"}}
+	}, present{trustDomain: "test", level: account.LevelSafeDefaults, tenant: &wire.Tenant{Name: "acme"}}
 }
 
 func admittedAs(identity, state string) []wire.Client {

@@ -166,9 +166,14 @@ func describePolicyChanges(present, wanted wire.Policy) []string {
 }
 
 // describeWeakenings warns of the changes that the audit report will call out.
-func describeWeakenings(present, wanted *account.Policy) (warnings []string) {
-	old := policysetting.Parse([]byte(formatValue(present))).Resolve()
-	next := policysetting.Parse([]byte(formatValue(wanted))).Resolve()
+func describeWeakenings(present, wanted *account.Policy, level uint32) (warnings []string) {
+	resolve := policysetting.Values.Resolve
+	if level < policysetting.LevelOfSafeDefaults {
+		resolve = policysetting.Values.ResolveBelowSafeDefaults
+	}
+
+	old := resolve(policysetting.Parse([]byte(formatValue(present))))
+	next := resolve(policysetting.Parse([]byte(formatValue(wanted))))
 	for _, w := range policysetting.Compare(old, next) {
 		if isNewTenant := len(old) == 0; isNewTenant && w.IsUsual {
 			continue

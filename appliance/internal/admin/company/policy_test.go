@@ -57,14 +57,13 @@ func TestPortalBecomesAPasskeyOriginOnlyUnderTheRelyingParty(t *testing.T) {
 }
 
 func TestPlanWarnsOfResetsWithoutSafeguards(t *testing.T) {
-	const wait = "reset_wait_minutes = 15"
+	const setting = "browser_days = 14"
 	for replacement, want := range map[string]string{
-		wait:                            "",
-		"":                              "Set reset_wait_minutes",
-		wait + "\nreset_by_code = true": "reset_by_code skips",
+		setting:                "",
+		"reset_by_code = true": "reset_by_code skips",
 	} {
 		goal, has := newGoalAndPresent()
-		goal.policy = mustParseExample(t, wait, replacement).policy
+		goal.policy = mustParseExample(t, setting, replacement).policy
 		goal.policy.Managed = true
 		goal.policy.Officers = []string{newOfficer(t, "olga", 1), newOfficer(t, "otto", 2)}
 		has.tenant.Policy = goal.policy // so there is nothing to change

@@ -82,7 +82,7 @@ func (f companyFile) format(s *site) string {
 
 	gateways, clients := f.listClients()
 	if clients != nil {
-		tableAt(file, "portal")["oidc"] = table{"clients": clients}
+		tableAt(file, "portal")["oidc"] = table{"clients": clients, "token_keys_file": tokenKeysFile}
 	}
 	if gateways != nil {
 		own := table{"servers": newList(f.RADIUSServers...), "listen": "127.0.0.1:1812", "clients": gateways}

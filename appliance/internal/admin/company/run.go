@@ -152,7 +152,7 @@ func (r *run) readTenant(ctx context.Context) error {
 		return err
 	}
 	tenant.Policy = policyfile.WithoutIdleSettings(tenant.Policy)
-	r.has = present{trustDomain: r.cluster.TrustDomain, tenant: tenant}
+	r.has = present{trustDomain: r.cluster.TrustDomain, level: r.cluster.FeatureLevel, tenant: tenant}
 	return r.readClients(ctx)
 }
 
@@ -188,7 +188,6 @@ func (r *run) listKeys(of instances) (keys []wire.SetupClient) {
 		for _, key := range in.keys {
 			keys = append(keys, wire.SetupClient{
 				PublicKey: in.state.PublicKeys[key.setting], Role: key.role, Name: r.instances.nameClient(in),
-				NoNameSearch: in.part == siemPart,
 			})
 		}
 	}

@@ -46,7 +46,10 @@ func (r *run) chooseTokenKeys(ctx context.Context) error {
 		present = mergeTables(present, pickKeys(oidc, tokenKeySettings...))
 	}
 	if len(present) == 0 && slices.ContainsFunc(portals, func(in *instance) bool { return lacksTokenKey(in.settings) }) {
-		present = r.chooseFirstTokenKeys(portals)
+		if err := checkAllHaveTPMs(portals); err != nil {
+			return err
+		}
+		present = table{"module": table{"kind": config.TPM}}
 	}
 	if tableAt(r.tableOf(portalPart), "oidc")["token_keys_file"] == "" {
 		delete(present, "token_keys_file")
@@ -71,15 +74,17 @@ func (r *run) chooseTokenKeys(ctx context.Context) error {
 	return nil
 }
 
-// chooseFirstTokenKeys takes TPMs only if all portals have one. Applications trust each portal's key, so one in a file would undo the gain.
-func (r *run) chooseFirstTokenKeys(portals instances) table {
+// checkAllHaveTPMs refuses to choose the first keys unless each portal has a TPM. Applications trust each portal's key, so
+// one in a file would undo the gain.
+func checkAllHaveTPMs(portals instances) error {
 	for _, in := range portals {
 		if problem := in.state.TokenKeys.TPMProblem; problem != "" {
-			r.Say("warning: the key for ID tokens goes into a file, and not into TPMs: %s: %s", in.server, problem)
-			return table{"token_keys_file": tokenKeysFile}
+			return fmt.Errorf("%s can't keep the key for ID tokens in a TPM: %s. Give it one, or name an HSM in "+
+				"[portal.oidc.module]. To accept a file, whose thief can sign anybody in to any application, "+
+				"set token_keys_file = %q in [portal.oidc]", in.server, problem, tokenKeysFile)
 		}
 	}
-	return table{"module": table{"kind": config.TPM}}
+	return nil
 }
 
 // listSigners returns the portals that have a module, and that the cluster doesn't refuse.

@@ -36,6 +36,9 @@ const (
 	startTimeout = 2 * time.Minute
 )
 
+// DefaultPolicy has the safeguards of any new tenant, and lets it show QR codes.
+func DefaultPolicy() wire.Policy { return wire.Policy{AllowReveal: true} }
+
 // Options are what the flags say.
 type Options struct {
 	Listen   string // IP:PORT of the agent

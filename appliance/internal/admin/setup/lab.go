@@ -17,6 +17,9 @@ import (
 	"strongroom.internal/hsm"
 )
 
+// LabPolicy has the settings of the lab's tenant, as `policy set` takes them.
+const LabPolicy = "allow_reveal=true passkey_rp_id=localhost passkey_origins=" + labPortalURL
+
 // labDir has all that belongs to other people and machines in a real cluster: the safe, the operator, a front-end, and a seed.
 const labDir = "/var/lib/strongroom-lab"
 
@@ -105,7 +108,7 @@ func (s *installer) createLabAccount() error {
 	}
 	var out string
 	for _, command := range []string{
-		"policy set lab allow_reveal=true passkey_rp_id=localhost passkey_origins=" + labPortalURL + " --yes --client-config admin.toml",
+		"policy set lab " + LabPolicy + " --yes --client-config admin.toml",
 		"client admit --role frontend --tenant lab --name web --out web --yes --client-config admin.toml",
 		"account create alice --client-config web.toml",
 		"credential add authenticator alice --issuer Lab --client-config web.toml",
