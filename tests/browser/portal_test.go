@@ -301,7 +301,7 @@ func (e *employee) losePhone() {
 	e.see(".kind-authenticator .tag", "suspended")
 
 	// Somebody else asks for a reset, and the owner stops it.
-	e.Policy(func(p *wire.Policy) { p.ResetWaitMinutes = 60 })
+	e.Policy(func(p *wire.Policy) { p.ResetWaitMinutes, p.NoResetWait = 60, false })
 	invitation, veto := e.reset()
 	e.goTo(e.url)
 	e.see("#said", "Your session has ended")
@@ -322,7 +322,7 @@ func (e *employee) losePhone() {
 	e.submit("#stop")
 	e.see("h1", "This link no longer works")
 
-	e.Policy(func(p *wire.Policy) { p.ResetWaitMinutes = 0 })
+	e.Policy(func(p *wire.Policy) { p.ResetWaitMinutes, p.NoResetWait = 0, true })
 	invitation, _ = e.reset()
 	e.goTo(invitation)
 	e.submit("#begin")

@@ -252,7 +252,7 @@ var voterRole = regexp.MustCompile(`"role": "(leader|voter)"`)
 func (c *company) awaitThreeVoters(operator *person) {
 	c.t.Helper()
 	rig.Eventually(c.t, func(context.Context) error {
-		terminal := operator.start("strongroom cluster status --output json")
+		terminal := operator.start("strongroom cluster status --output json || test $? = 6")
 		err := terminal.Wait()
 		if shown := terminal.Shown(); err == nil && len(voterRole.FindAllString(shown, -1)) != 3 {
 			err = fmt.Errorf("the cluster hasn't three voters:\n%s", shown)
@@ -323,7 +323,7 @@ func (c *company) replaceNode() {
 	steps := c.readSteps(4, "block:replace-node-remove", "block:replace-node-admit")
 	remove, pair, admit, ceremony := steps[0], steps[1], steps[2], steps[3]
 	c.servers[2].destroy()
-	c.doApproved(paste(remove, map[string]string{"n3": c.find(`\b(server3-\w{4})\b`, c.alice.do("strongroom cluster status"))}))
+	c.doApproved(paste(remove, map[string]string{"n3": c.find(`\b(server3-\w{4})\b`, c.alice.do("strongroom cluster status || test $? = 6"))}))
 	var waiting *rig.Terminal
 	c.servers[2], waiting = c.pairServer("server3", pair, "NODE4")
 	c.doApproved(paste(admit, c.codes))

@@ -91,7 +91,7 @@ func sealOnTPMNode(t *testing.T, r release) {
 		m.reboot(firstKeys)
 		m.await(isReady)
 	}
-	m.run("strongroom cluster status" + asAnn + " &>status; if grep 'PIN' status; then exit 1; fi")
+	m.run("strongroom cluster status" + asAnn + " &>status || test $? = 6; if grep 'PIN' status; then exit 1; fi")
 	m.run("strongroom config check")
 
 	m.reboot("a longer dbx")

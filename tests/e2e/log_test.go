@@ -223,8 +223,11 @@ func TestTheLogIsSearched(t *testing.T) {
 		if q.Limit, q.Order = 3, []string{"newest", "oldest"}[i%2]; i == 0 {
 			q.Limit = 100
 		}
-		for auditor, more := r.Auditor(t, r.Chassis[i%3]), true; more; more = q.Cursor != "" {
-			page, err := auditor.GetLogEntries(ctx, q)
+		operator, err := r.Client(r.Rack.Operator(), r.Chassis[i%3]) // an auditor would need the tenant's names
+		rig.Check(t, err)
+		t.Cleanup(operator.Close)
+		for more := true; more; more = q.Cursor != "" {
+			page, err := operator.GetLogEntries(ctx, q)
 			rig.Check(t, err)
 			for _, text := range page.Entries {
 				e, err := audit.ParseEntry([]byte(text))

@@ -151,7 +151,7 @@ func TestExpiredKeysHealAtTheFirstRequest(t *testing.T) {
 	rig.Check(t, r.Chassis[0].AwaitReady(ctx))
 
 	said, err := r.RunAs(ctx, auditor, "", "cluster", "status", "--output", "json")
-	if err != nil || strings.Contains(said, "/auditor/ada") || !strings.Contains(said, "/verifier/pam: it is rejected") {
+	if err == nil || strings.Contains(said, "/auditor/ada") || !strings.Contains(said, "/verifier/pam: it is rejected") {
 		t.Errorf("the auditor's status: %s, %v", said, err)
 	}
 	said, err = r.RunAs(ctx, pam, password, "connect", "pam", "--account", alice.Account, "--accepts", "app_password", "--service", "vpn")

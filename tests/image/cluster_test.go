@@ -46,7 +46,7 @@ func TestThreeMachinesBecomeAClusterAndUpdateInTurn(t *testing.T) {
 		m.serial.expectNever(bucketSecret)
 	}
 	s.syslog.expectNever(bucketSecret)
-	t.Log(s.do("alice", "strongroom cluster status"+patiently))
+	t.Log(s.do("alice", "strongroom cluster status"+patiently+" || test $? = 6"))
 }
 
 const bucketSecret = "secret-of-the-bucket"

@@ -167,7 +167,7 @@ func (s *site) changeDiskLimit() {
 
 func (s *site) awaitStatus(text string) {
 	await(s.t, func() error {
-		said := s.do("alice", "strongroom cluster status")
+		said := s.do("alice", "strongroom cluster status || test $? = 6")
 		if !strings.Contains(strings.Join(strings.Fields(said), " "), text) {
 			return fmt.Errorf("the status lacks %q:\n%s", text, said)
 		}

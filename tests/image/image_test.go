@@ -98,7 +98,7 @@ func (s *site) update() (version string) {
 	s.machine.serial.await(`BdsDxe`) // it restarts once more, to try the image's boot loader
 	s.machine.awaitReady()
 	s.expectCodeAccepted(s.machine, leasedHost)
-	s.t.Log(s.do("alice", "strongroom cluster status"))
+	s.t.Log(s.do("alice", "strongroom cluster status || test $? = 6"))
 	return version
 }
 
@@ -172,7 +172,7 @@ func (m *machine) expectRefusal(pattern string, oemStrings ...string) {
 // replaceAfterChangeOfPCR7 gives the firmware one more certificate, and then takes the last way.
 func (s *site) replaceAfterChangeOfPCR7() {
 	m := s.machine
-	old := s.find(`(rack1-\w{4})`, s.do("alice", "strongroom cluster status"))
+	old := s.find(`(rack1-\w{4})`, s.do("alice", "strongroom cluster status || test $? = 6"))
 	m.shell("cp " + s.dir + "/keys/* .; cp " + emptyVariables + ` variables
 		openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=Vendor -keyout vendor.key -out vendor.crt
 		for name in image vendor; do cert-to-efi-sig-list $name.crt $name.esl; cat $name.esl >>db.list; done

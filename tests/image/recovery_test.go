@@ -88,7 +88,7 @@ func TestRecoveryKeyFollowsARotationAndNeedsItsMachine(t *testing.T) {
 // replaceLostRecoveryFile follows the status's advice. The new file outdates the second safe's.
 func (s *site) replaceLostRecoveryFile() {
 	const (
-		status   = "strongroom cluster status --output json"
+		status   = "strongroom cluster status --output json || test $? = 6"
 		drill    = "strongroom backup verify monday.backup --safe safe/safe.toml"
 		copyKeys = "strongroom key copy --safe ~/safe --to second"
 	)

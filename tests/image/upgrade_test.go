@@ -40,7 +40,7 @@ func (s *site) createClusterWithRelease(release string) *machine {
 // updateToPresentRelease updates the machine and then the two other nodes. It returns the new image's version.
 func (s *site) updateToPresentRelease(m *machine) string {
 	present := programsFolder(s.t)
-	node := s.find(`(rack1-\w{4})`, s.do("alice", "strongroom cluster status"))
+	node := s.find(`(rack1-\w{4})`, s.do("alice", "strongroom cluster status || test $? = 6"))
 
 	version := s.buildImage(present)
 	s.shell("cp image/update/* web")
@@ -51,7 +51,7 @@ func (s *site) updateToPresentRelease(m *machine) string {
 	s.programs = present
 	s.restartOtherNode("n2")
 	s.restartOtherNode("n3")
-	s.t.Log(s.do("alice", "strongroom cluster status"))
+	s.t.Log(s.do("alice", "strongroom cluster status || test $? = 6"))
 	return version
 }
 

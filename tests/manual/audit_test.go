@@ -43,7 +43,7 @@ func exportAndVerifyLog(r *reader) {
 	r.run("strongroom audit export --out 2026-q1.tar --client-config auditor.toml")
 	r.signIn("ben")
 	lastOfPeriod := strconv.FormatInt(r.rack.Head(r.t)-1, 10) // an index, because no day has ended yet
-	r.replace("2026-06-30", today())
+	r.replace("2026-06-30", lastOfPeriod)
 	r.follow("block:audit-export", "out 2026-q2.tar")
 	r.follow("block:audit-verify", "block:audit-verify-output")
 

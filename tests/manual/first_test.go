@@ -66,7 +66,8 @@ func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
 	run("for to in . ~/.config/strongroom/{alice,bob}; do cp data/authority.pem $to; done")
 	write(".config/strongroom/client.toml", codeblock.Text(t, "block:operator-settings"))
 	code := strings.TrimSpace(run("strongroom cluster code; cd ~/.config/strongroom; rm alice/authority.pem; sed -i /^nodes/d client.toml"))
-	run(strings.ReplaceAll(codeblock.Text(t, "block:operator-connect"), "CLUSTER", code))
+	connect := strings.ReplaceAll(codeblock.Text(t, "block:operator-connect"), "CLUSTER", code)
+	run(strings.TrimSpace(connect) + " || test $? = 6") // it ends with the status, and there is no backup yet
 	code = strings.TrimSpace(run(codeblock.Text(t, "block:client-code")))
 	run(strings.ReplaceAll(codeblock.Text(t, "block:client-key", "block:client-admit"), "CODE", code))
 	codeblock.CheckOutput(t, "block:client-renew-output", run(codeblock.Text(t, "block:client-renew")))

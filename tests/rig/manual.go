@@ -173,7 +173,8 @@ func (d *Desk) do(line string) {
 	err := terminal.Wait()
 	said := terminal.Shown()
 	fmt.Fprintf(&d.said, "$ %s\n%s", line, said)
-	if err != nil && !strings.Contains(said, "Then run this command again") {
+	hasShownProblem := strings.Contains(line, "strongroom cluster status") && strings.Contains(said, "a critical problem needs attention")
+	if err != nil && !hasShownProblem && !strings.Contains(said, "Then run this command again") {
 		d.t.Fatalf("%v\nthe whole section:\n%s", err, d.said.String())
 	}
 	if next := others.FindStringSubmatch(said); next != nil && !strings.Contains(said, "officers have approved it") {

@@ -282,6 +282,21 @@ func (d *Directory) AddGroup(name string, members ...string) string {
 	return d.DN(name)
 }
 
+// AddNamesake adds a group with the name of another one, in a container of its own, as a team's administrator could.
+func (d *Directory) AddNamesake(name, member string) {
+	d.t.Helper()
+	container := "ou=teams," + d.BaseDN
+	group := attributes{"objectClass": {"groupOfNames"}, "member": {d.DN(member)}}
+	if d.isSamba() {
+		group["objectClass"], group["sAMAccountName"] = []string{"group"}, []string{"team-" + name}
+	}
+
+	d.administer(func(conn *ldap.Conn) {
+		d.addEntry(conn, container, attributes{"objectClass": {"organizationalUnit"}})
+		d.addEntry(conn, "cn="+name+","+container, group)
+	})
+}
+
 // AddMember puts people or groups into a group.
 func (d *Directory) AddMember(group string, members ...string) {
 	d.t.Helper()

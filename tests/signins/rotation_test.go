@@ -58,6 +58,7 @@ func TestInteropApplicationsSignInWhileTheKeyChanges(t *testing.T) {
 		t.Run(string(hardware), func(t *testing.T) {
 			module := rig.NewPortalModule(t, hardware)
 			first := module.MakeKey()
+			module.Table = strings.Replace(module.Table, "[oidc]\n", "[oidc]\nunverified_email = false\n", 1) // for oauth2-proxy
 			s := startSite(t, rack, module)
 			applications := []application{s.startVault(), s.startProxy(), s.describeCommandLine(commandLine)}
 			stop := s.keepSigningIn(applications)

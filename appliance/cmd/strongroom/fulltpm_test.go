@@ -44,7 +44,8 @@ func newMachineWithSmallTPM(ts *testscript.TestScript, neg bool, args []string) 
 
 	chassis(ts, neg, []string{id})
 	path := ts.MkAbs(id + "/strongroom.toml")
-	tokenSettings := regexp.MustCompile(`(?m)^(path|token_label|pin_file|softhsm2_conf) .*\n`)
+	ts.Check(os.WriteFile(ts.MkAbs(id+"/pin"), []byte("the-long-pin-of-a-tpm"), 0o600))
+	tokenSettings := regexp.MustCompile(`(?m)^(path|token_label|softhsm2_conf) .*\n`)
 	config := tokenSettings.ReplaceAllString(ts.ReadFile(path), "")
 	ts.Check(os.WriteFile(path, []byte(strings.Replace(config, "[module]\n", table, 1)), 0o600))
 }

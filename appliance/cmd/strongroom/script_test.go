@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -239,7 +240,8 @@ func tenant(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(os.WriteFile(filepath.Join(config, "client.toml"), []byte(text), 0o600))
 	}
 	as("operator")
-	ts.Check(ts.Exec("strongroom", "client", "admit", "--role", "auditor", "--name", name, "--out", "auditor", "--yes"))
+	ts.Check(ts.Exec("strongroom", "client", "admit", "--role", "auditor", "--name", name, "--names-of", name,
+		"--out", "auditor", "--yes"))
 	ts.Check(ts.Exec("strongroom", "client", "admit", "--role", "frontend", "--tenant", name, "--name", "web-1",
 		"--out", "web", "--new-tenant", "--yes"))
 	as(args[0])
@@ -275,7 +277,7 @@ func awaitStatus(address, path, status string) error {
 // exits CODE COMMAND... runs a command that has to end with that code.
 func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits code command args...")
+		ts.Fatalf("usage: exits code[,code] command args...")
 	}
 	err := ts.Exec(args[1], args[2:]...)
 	code := "0"
@@ -284,7 +286,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	} else if err != nil {
 		ts.Fatalf("%v", err)
 	}
-	if code != args[0] {
+	if !slices.Contains(strings.Split(args[0], ","), code) {
 		ts.Fatalf("exit code %s, want %s", code, args[0])
 	}
 }

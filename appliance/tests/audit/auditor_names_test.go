@@ -20,17 +20,17 @@ func TestNamesAreWithheldFromAnAuditor(t *testing.T) {
 	q.run("jo", 0, "client", "renew")
 
 	q.expectText(q.run("jo", 0, "log", "entries", "--export", "names", "--output", "json"), "names")
+	q.run("jo", 0, "log", "entries", "--tenant", site.Tenant, "--account", "ben")
 
 	withholding := wire.NameWithholding{Client: "spiffe://test/auditor/jo"}
 	proposal, err := q.openSession("alice").WithholdNames(t.Context(), withholding)
 	rig.Check(t, err)
 	q.approve(proposal, "alice")
 
-	q.run("plain", 0, "log", "entries", "--tenant", site.Tenant, "--account", "ben")
-	for _, auditor := range []string{"siem", "jo"} {
+	for _, auditor := range []string{"plain", "siem", "jo"} {
 		q.run(auditor, 0, "log", "entries", "--tenant", site.Tenant)
 		for _, name := range []string{"ben", "nobody"} {
-			q.expectText(q.run(auditor, 1, "log", "entries", "--tenant", site.Tenant, "--account", name), "withholds the search")
+			q.expectText(q.run(auditor, 1, "log", "entries", "--tenant", site.Tenant, "--account", name), "doesn't get the names")
 		}
 	}
 	q.expectText(q.run("jo", 1, "audit", "export", "--out", q.path("export"), "--names", q.path("names")), "only by a grant")

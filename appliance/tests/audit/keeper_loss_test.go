@@ -75,7 +75,7 @@ func TestKeepersWarnOfLostExportsUntilTheLossIsAccepted(t *testing.T) {
 
 	report := []string{"audit", "report", q.path("a-copy"), "--policy", q.path("log.policy"), "--out"}
 	q.expectText(q.run("", 3, append(report, q.path("all.html"))...), "the servers have deleted old entries")
-	q.run("", 0, append(report, q.path("rest.html"), "--from", q.date(2))...)
+	q.run("", 0, append(report, q.path("rest.html"), "--from", q.date(2), "--to", q.date(5))...)
 
 	// The nodes go on deleting what both keepers have verified.
 	q.fillBundles(1)

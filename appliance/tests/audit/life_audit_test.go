@@ -149,13 +149,13 @@ func (l *life) checkExportsInParts(names string) {
 // checkOneVerdict takes one export of exactly the period. The spreadsheet, the page and `verify` must say the same of it.
 func (l *life) checkOneVerdict(given evidence, p period) []export.Gap {
 	gaps := l.checkReport(given, p)
-	l.compareVerdict(gaps, l.run("audit", "verify", given.exports[0], "--policy", l.policyFile(), "--output", "json"))
+	l.compareVerdict(gaps, l.run(p.addFlags("audit", "verify", given.exports[0], "--policy", l.policyFile(), "--output", "json")...))
 
 	path, wantCode := l.newPath("report.html"), 0
 	if len(gaps) > 0 {
-		wantCode = auditreport.ExitIncomplete
+		wantCode = export.ExitIncomplete
 	}
-	result := l.run("audit", "report", given.exports[0], "--policy", l.policyFile(), "--out", path)
+	result := l.run(p.addFlags("audit", "report", given.exports[0], "--policy", l.policyFile(), "--out", path)...)
 	if result.code != wantCode {
 		l.T.Errorf("the spreadsheet of %v has %d gaps, but %v", p, len(gaps), result)
 		return gaps
@@ -170,7 +170,10 @@ func (l *life) checkOneVerdict(given evidence, p period) []export.Gap {
 // compareVerdict compares a command's verdict in JSON with the gaps that the report has named.
 func (l *life) compareVerdict(gaps []export.Gap, result commandResult) {
 	var said export.Verdict
-	rig.Check(l.T, json.Unmarshal([]byte(result.requireSuccess().stdout), &said))
+	rig.Check(l.T, json.Unmarshal([]byte(result.stdout), &said))
+	if wantCode := min(len(gaps), 1) * export.ExitIncomplete; result.code != wantCode {
+		l.T.Errorf("with %d gaps, %v", len(gaps), result)
+	}
 	if diff := cmp.Diff(describeGaps(gaps), describeGaps(said.Gaps)); diff != "" || said.Complete != (len(gaps) == 0) {
 		l.T.Errorf("%q says complete=%t, and differs from the report (-report +command):\n%s", result.args, said.Complete, diff)
 	}
@@ -183,7 +186,7 @@ func (l *life) checkReport(given evidence, p period) (gaps []export.Gap) {
 		Filter: auditreport.Filter{Range: p.asRange()}, Out: l.newPath("report.csv"), Say: func(string, ...any) {},
 	}
 	err := command.Run(l.T.Context())
-	if incomplete, is := errors.AsType[*auditreport.IncompleteError](err); is {
+	if incomplete, is := errors.AsType[*export.IncompleteError](err); is {
 		gaps = incomplete.Gaps
 	} else if err != nil {
 		l.T.Errorf("the report of %v from %s: %v", p, given.source, err)

@@ -54,7 +54,8 @@ func (l *life) startSite(t testing.TB, clientTables string) {
 
 func (l *life) createTenant() {
 	l.Policy = wire.Policy{
-		Managed: true, FoldNames: true, AllowReveal: true, AllowAppPasswords: true, LogCountries: true, KeepNamesDays: 3660,
+		NoResetWait: true,
+		Managed:     true, FoldNames: true, AllowReveal: true, AllowAppPasswords: true, LogCountries: true, KeepNamesDays: 3660,
 		PasskeyRPID: site.RelyingParty, PasskeyOrigins: []string{l.PortalURL}, RuleClients: []string{"portal", "radius"},
 	}
 	for _, name := range []string{"olga", "otto"} {
@@ -63,7 +64,7 @@ func (l *life) createTenant() {
 		key, err := ssh.NewSignerFromKey(private)
 		rig.Check(l.T, err)
 		l.Officers = append(l.Officers, site.Officer{Key: key})
-		l.Policy.Officers = append(l.Policy.Officers, name+" "+string(ssh.MarshalAuthorizedKey(key.PublicKey())))
+		l.Policy.Officers = append(l.Policy.Officers, name+" account=none "+string(ssh.MarshalAuthorizedKey(key.PublicKey())))
 	}
 	l.approve(l.openOperator().PutPolicy(l.T.Context(), site.Tenant, l.Policy))
 

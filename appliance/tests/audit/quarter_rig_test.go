@@ -70,8 +70,8 @@ func startQuarter(t *testing.T) *quarter {
 	}
 	_, err := q.node.NewClient("operator/alice").PutOperators(t.Context(), roster)
 	rig.Check(t, err)
-	q.policy = wire.Policy{Managed: true, AllowReveal: true, KeepNamesDays: 200, LogCountries: true, OfficerApprovals: 2}
-	q.policy.Officers = []string{"olga " + q.newSigner("olga"), "otto " + q.newSigner("otto")}
+	q.policy = wire.Policy{Managed: true, AllowReveal: true, KeepNamesDays: 200, LogCountries: true, OfficerApprovals: 2, NoResetWait: true}
+	q.policy.Officers = []string{"olga account=none " + q.newSigner("olga"), "otto account=none " + q.newSigner("otto")}
 	q.storePolicy("alice", "bob")
 	config, err := q.admit(wire.ClientRequest{Role: "frontend", Tenant: site.Tenant, Name: "web"}).TLS()
 	rig.Check(t, err)

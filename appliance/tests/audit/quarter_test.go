@@ -118,7 +118,7 @@ func (q *quarter) appointOfficers() {
 	var added []string
 	for len(q.policy.Officers) < 32 {
 		name := fmt.Sprintf("officer-%02d", len(q.policy.Officers)+1)
-		added, q.policy.Officers = append(added, name), append(q.policy.Officers, name+" "+q.newSigner(name))
+		added, q.policy.Officers = append(added, name), append(q.policy.Officers, name+" account=none "+q.newSigner(name))
 	}
 	q.storePolicy("alice", "bob")("officers", "2 in all: olga, otto",
 		fmt.Sprintf("32 in all: olga, otto, %[1]s. Added, or changed in keys or account: %[1]s", strings.Join(added, ", ")))

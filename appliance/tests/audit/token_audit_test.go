@@ -36,7 +36,7 @@ import (
 )
 
 // The exit codes of `audit verify --tokens`.
-const exitNotChecked, exitWrongToken = 1, 4
+const exitNotChecked, exitWrongToken = 7, 4
 
 // editableToken is an ID token that a test takes apart.
 type editableToken struct {

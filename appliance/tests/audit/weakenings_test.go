@@ -69,7 +69,7 @@ func (q *quarter) reportOnDay(day int) *reporttest.Page {
 	name := q.date(day)
 	export, page := q.path(name+".tar"), q.path(name+".html")
 	q.run("jo", 0, "audit", "export", "--from", q.date(day), "--to", q.date(day), "--out", export)
-	q.run("", 0, "audit", "report", export, "--policy", q.path("log.policy"), "--out", page)
+	q.run("", 0, "audit", "report", export, "--policy", q.path("log.policy"), "--out", page, "--from", name, "--to", name)
 
 	if folder := os.Getenv("STRONGROOM_REPORTS"); folder != "" {
 		rig.Write(q.t, folder+"/"+name+".html", q.read(name+".html"))

@@ -57,7 +57,9 @@ func TestInteropRecipesSignInToRealApplications(t *testing.T) {
 	for _, origin := range []string{vaultOrigin, vaultCLIOrigin, proxyOrigin, upstreamOrigin, giteaOrigin, apacheOrigin} {
 		r.addresses[origin] = rig.FreeAddress(t)
 	}
-	s := site.Start(t, site.Config{Company: true, People: []string{"ann", "bob", "eve"}, PortalTables: r.readClientTables})
+	s := site.Start(t, site.Config{
+		Company: true, People: []string{"ann", "bob", "eve"}, PortalTables: r.readClientTables, HasFixedAddresses: true,
+	})
 	r.portalURL = s.PortalURL
 	s.Directory.AddGroup("Admins", "ann", "bob")
 	s.Directory.AddGroup("Staff", "Admins")

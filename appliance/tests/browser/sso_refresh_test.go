@@ -32,7 +32,8 @@ type refreshSite struct {
 func startRefreshSite(t *testing.T, clientBlock string, addresses map[string]string) *refreshSite {
 	r := &recipes{t: t, addresses: addresses}
 	s := site.Start(t, site.Config{
-		Company: true, People: []string{"ann", "bob", "cyd"},
+		HasFixedAddresses: true,
+		Company:           true, People: []string{"ann", "bob", "cyd"},
 		PortalTables: func(*rig.Directory) string {
 			return r.readClientTable(clientBlock) + "token_minutes = 1\n" + site.RuledClientTable(site.ChatClient, "")
 		},

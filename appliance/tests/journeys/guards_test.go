@@ -173,11 +173,6 @@ func TestOfficerApprovesForNoAccountWithTheirName(t *testing.T) {
 		}
 	}
 	rig.Check(t, s.ApproveAsNewOfficer("bob", "ann"))
-	status, err := s.Operator.GetCluster(t.Context())
-	rig.Check(t, err)
-	if !slices.Contains(status.OfficersWithoutAccount, "acme/otto") {
-		t.Errorf("the officers without an account are %q", status.OfficersWithoutAccount)
-	}
 }
 
 func TestStolenPhoneLeavesTheThiefNothingNew(t *testing.T) {

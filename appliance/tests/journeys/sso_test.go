@@ -39,7 +39,7 @@ func checkSSOClaims(s *site.Site) {
 	want := map[string]any{
 		"sub": s.Directory.ID("carl"), "name": "Carl <Zoë>", "preferred_username": "carl",
 		"given_name": "Carl", "family_name": "Zoë", "aud": site.TicketsClient,
-		"email": "carl@mail.example", "email_verified": true,
+		"email": "carl@mail.example", "email_verified": false, // nobody has said that users can't change it
 		"strongroom_entry": u.Tokens.Claims["strongroom_entry"],
 	}
 	for where, claims := range map[string]map[string]any{
@@ -169,9 +169,27 @@ func checkSSOGroups(s *site.Site) {
 	if !cmp.Equal(groups, []any{}) {
 		s.T.Errorf("a client with groups_under gets the groups %v", groups)
 	}
+	checkSSONamesake(s, u)
 	s.Directory.RemoveMember("Admins", "finn")
 	if answer := s.AskUserinfo(got.Access); answer.Status != http.StatusUnauthorized {
 		s.T.Errorf("after leaving the group, userinfo answers %v", answer)
+	}
+}
+
+// checkSSONamesake has another group take the name Admins. admin is in the real one.
+func checkSSONamesake(s *site.Site, admin *site.SSOUser) {
+	forger := s.HireSSOUser("fritz")
+	s.Directory.AddNamesake("Admins", "fritz")
+	isAdmin := func(u *site.SSOUser, client string) bool {
+		groups, _ := u.Authorise(client, site.AllScopes).RequireTokens(client).Claims["groups"].([]any)
+		return slices.Contains(groups, "Admins")
+	}
+
+	if isAdmin(forger, site.TicketsClient) {
+		s.T.Error("the member of a namesake is claimed to be in Admins")
+	}
+	if !isAdmin(admin, site.ConsoleClient) {
+		s.T.Error("a client that names the real group doesn't get it")
 	}
 }
 

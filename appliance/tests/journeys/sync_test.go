@@ -91,6 +91,54 @@ func TestDirectoryLeaversAreOutAfterOneRun(t *testing.T) {
 	}
 }
 
+func TestDirectoryLayoffSuspendsEverybodyAtOnce(t *testing.T) {
+	t.Parallel()
+	s, settings := startStaffSite(t, "ann")
+	d, y := s.Directory, s.NewSynchroniser(settings)
+	many := d.AddMany(24, "Staff")
+	y.RunOnce()
+
+	for i, name := range many {
+		d.Disable(name)
+		if i%2 == 0 { // as many offboarding scripts do
+			d.RemoveMember("Staff", name)
+		}
+	}
+	y.RunOnce()
+
+	if suspended := listSuspended(s); !slices.Equal(suspended, many) {
+		t.Errorf("the run suspends %q", suspended)
+	}
+}
+
+func TestDirectoryLeaverWithAnUnlinkedAccountIsOutAfterOneRun(t *testing.T) {
+	t.Parallel()
+	s, settings := startStaffSite(t, "ann", "backup")
+	d := s.Directory
+	d.Add("contractor") // not in the group
+	apps := map[string]*site.App{}
+	for _, name := range []string{"ann", "backup", "contractor"} {
+		apps[name], _ = s.EnrolApp(s.Invite(name))
+		d.Disable(name)
+	}
+	y := s.NewSynchroniser("delete_after_days = 2\nexempt_accounts = [\"backup\"]\n" + settings)
+
+	y.RunOnce()
+	for name, want := range map[string]bool{"ann": false, "contractor": false, "backup": true} {
+		if s.PassesWithoutDirectory(name, apps[name]) != want {
+			t.Errorf("%s gets in: %v", name, !want)
+		}
+	}
+
+	s.Clock.Advance(3 * site.Day)
+	y.RunOnce()
+	d.Enable("ann")
+	y.RunOnce()
+	if !s.ReadAccount("contractor").ErasedAt.IsZero() || !s.PassesWithoutDirectory("ann", apps["ann"]) {
+		t.Error("an unlinked account is deleted, or its user can't come back")
+	}
+}
+
 func TestDirectoryRenamesAndReusedNamesKeepPeopleApart(t *testing.T) {
 	t.Parallel()
 	s, settings := startStaffSite(t, "ann", "ben")
@@ -206,7 +254,7 @@ func TestDirectoryThatIsBrokenSuspendsNobody(t *testing.T) {
 	expectAlert("an answer that is cut short", limited.Table(), "run-fails", 1)
 
 	for _, name := range many {
-		d.Disable(name)
+		d.RemoveMember("Staff", name)
 	}
 	d.Add("newcomer")
 	d.AddMember("Staff", "newcomer")

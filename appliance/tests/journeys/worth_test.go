@@ -135,13 +135,13 @@ func TestNewAppWaitsFromItsFirstCode(t *testing.T) {
 		return s.JoinWiFi("ann", rig.Password+","+app.NextCode()).IsAccept()
 	}
 
-	if opensAfter(4 * site.Day) {
-		t.Fatal("the wait has run while the owner knew nothing of the app")
+	if opensAfter(50 * time.Minute) {
+		t.Fatal("an app of which the owner knows nothing needs no wait")
 	}
 	if reply := s.BeginVPN("ann").EnterCode(app.NextCode()); !reply.IsAccept() {
 		t.Fatalf("the first code, where no rule holds: %v", reply)
 	}
-	if opensAfter(3*site.Day-time.Hour) || !opensAfter(2*time.Hour) {
+	if opensAfter(3*site.Day-30*time.Minute) || !opensAfter(time.Hour) {
 		t.Error("the wait must end three days after the first code")
 	}
 }

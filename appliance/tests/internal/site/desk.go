@@ -145,7 +145,7 @@ func (d *Desk) SignIn(name string) *Browser {
 // ReadLogEntries returns the newest entries of the key-usage log that match.
 func (s *Site) ReadLogEntries(q wire.LogQuery) (entries []*audit.Entry) {
 	s.T.Helper()
-	found, err := s.Node.NewClient("auditor/test").GetLogEntries(s.T.Context(), q)
+	found, err := s.Node.NewClient("operator/test").GetLogEntries(s.T.Context(), q)
 	rig.Check(s.T, err)
 	for _, text := range found.Entries {
 		entry, err := audit.ParseEntry([]byte(text))

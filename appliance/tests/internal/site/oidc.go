@@ -48,6 +48,10 @@ func (s *Site) oidcTable() string {
 	rig.Check(s.T, err)
 	inFile := fmt.Sprintf("[oidc]\ntoken_keys_file = %q",
 		rig.Write(s.T, filepath.Join(s.T.TempDir(), "tokens.pem"), string(keys)))
+	if s.Config.HasFixedAddresses {
+		inFile += "\nunverified_email = false"
+	}
+
 	return fmt.Sprintf(`%s
 [[oidc.clients]]
 id = %q

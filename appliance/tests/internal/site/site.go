@@ -41,8 +41,9 @@ type Config struct {
 	Language           string // of its browsers; empty: they ask for none
 	PortalKeys         string // more lines for the top level of the portal's configuration
 
-	PortalTables func(*rig.Directory) string // more tables for it
-	KeyTables    string                      // [oidc] with a module; empty: the key is in a file
+	PortalTables      func(*rig.Directory) string // more tables for it
+	HasFixedAddresses bool                        // users can't change their email addresses, and [oidc] says so
+	KeyTables         string                      // [oidc] with a module; empty: the key is in a file
 }
 
 // Site is a company's installation: a node with one managed tenant, a directory, and all connectors that face people.
@@ -124,6 +125,7 @@ func (s *Site) createTenant() {
 		if s.Config.Policy != nil {
 			s.Config.Policy(p)
 		}
+		p.NoResetWait = p.ResetWaitMinutes == 0 // most tests need a reset only on their way
 	})
 	s.Texts = startInbox[wire.Message](s, "gateway")
 	s.Notices = startInbox[wire.Notice](s, "frontend")

@@ -31,7 +31,7 @@ func (s *Site) addOfficer(name string) string {
 	rig.Check(s.T, err)
 	id := sha256.Sum256(key.PublicKey().Marshal())
 	s.Officers = append(s.Officers, Officer{s.Node.NewClient("officer/" + hex.EncodeToString(id[:16])), key})
-	return name + " " + string(ssh.MarshalAuthorizedKey(key.PublicKey()))
+	return name + " account=none " + string(ssh.MarshalAuthorizedKey(key.PublicKey()))
 }
 
 func (s *Site) ChangePolicy(change func(*wire.Policy)) {
