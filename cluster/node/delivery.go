@@ -61,6 +61,8 @@ type deliveryState struct {
 	queues      map[queueKey]*queueState
 	lastFailure map[webhookKey]error     // the last failure, until something is taken
 	pausedUntil map[webhookKey]time.Time // until when, by Retry-After
+
+	skips skipRequests
 }
 
 // webhookKey names the webhook of a tenant and destination.
@@ -271,6 +273,10 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 	if !found {
 		return nil // it was removed, and all that waited for it
 	}
+	if notice.Kind.IsSignInProgress() && n.delivery.skips.isInForce(q.webhook(), w, time.Now()) {
+		return nil
+	}
+
 	body, err := n.buildNoticeBody(preparing, q.tenant, notice)
 	if err != nil || body == nil {
 		return err
@@ -295,6 +301,7 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 
 	answer, err := n.http.Do(r)
 	if err != nil {
+		n.delivery.skips.forget(q.webhook())
 		// Not the cause as it is: it quotes the URL, whose path may be a secret.
 		return fmt.Errorf("posting to %s: %w", w.Host(), errors.Unwrap(err))
 	}
@@ -302,8 +309,10 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 
 	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 64<<10)) // so that the connection can be used again
 	if answer.StatusCode < 200 || answer.StatusCode > 299 {
+		n.delivery.skips.forget(q.webhook())
 		return &webhookStatusError{w.Host(), answer.StatusCode, parseRetryAfter(answer, n.Now())}
 	}
+	n.delivery.skips.recordAnswer(q.webhook(), w, answer.Header, time.Now())
 	return nil
 }
 

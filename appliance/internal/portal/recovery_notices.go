@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -40,7 +41,12 @@ func (p *notices) addNoticeRoutes() error {
 	if err != nil {
 		return fmt.Errorf("webhook_secret_file: %w, as `strongroom webhook set` prints it", err)
 	}
-	p.mux.Handle("POST /notices", receiver)
+
+	p.mux.HandleFunc("POST /notices", func(w http.ResponseWriter, r *http.Request) {
+		// No mail is about the progress of a sign-in, and each such notice would cost the leader's TPM as much as a code.
+		w.Header().Set("Strongroom-Skip", "sign-in-progress")
+		receiver.ServeHTTP(w, r)
+	})
 	return nil
 }
 

@@ -72,3 +72,14 @@ func TestProtectionIsMailedWithItsOwnLink(t *testing.T) {
 		t.Errorf("%v, %+v", wanted, m)
 	}
 }
+
+// The portal asks the cluster not to send these. If one gets a mail, it must stop asking.
+func TestProgressOfASignInIsNeverMailed(t *testing.T) {
+	for _, kind := range []string{
+		wire.NoticeSignInBegun, wire.NoticeSignInAllowed, wire.NoticeSignInAccepted, wire.NoticeSignInCancelled,
+	} {
+		if mail := findMailOfNotice(wire.Notice{Type: kind}); mail != "" {
+			t.Errorf("%s has the mail %s", kind, mail)
+		}
+	}
+}
