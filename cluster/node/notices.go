@@ -37,7 +37,7 @@ func (n *Node) buildNoticeBody(ctx context.Context, tenant string, notice accoun
 		return nil, nil
 	}
 	if notice.Number != "" {
-		if notice.Number, err = n.decryptPhoneNumber(ctx, tenant, notice.Account, notice.Number); err != nil {
+		if notice.Number, err = n.decryptPhoneNumber(ctx, tenant, &notice, state.Phone(notice.Phone)); err != nil {
 			return nil, err
 		}
 	}
