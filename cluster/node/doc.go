@@ -45,7 +45,7 @@
 //
 //	log.go          tiles, checkpoints and receipts
 //	search.go       searching it
-//	signing.go      signing checkpoints and states
+//	signing.go      signing checkpoints and states; signing_pace.go: leaving a busy TPM time for codes
 //	history.go      detecting a fork of the log (split brain); history_memory.go: remembering it
 //	witness.go      cosignatures of external witnesses; recent_checkpoints.go: those that come late
 //
@@ -53,6 +53,7 @@
 //
 //	notices.go      the bodies of notices, and streams of them
 //	delivery.go     posting them to webhooks; delivery_steps.go: which step holds them up
+//	delivery_skips.go  the notices that a receiver has asked not to get
 //	fitness.go      probing webhooks, so that the engine can tell whether another node would deliver better
 //	outbox.go       how their delivery stands
 //	outside.go      the HTTP client and the retries for webhooks and witnesses

@@ -110,7 +110,7 @@ type Node struct {
 	http             *http.Client                  // for witnesses and webhooks
 	checkpointSignal signal                        // fired when there may be a new checkpoint
 
-	checkpointSigningTook time.Duration // the module's time for the last checkpoint; of runLogSigning's goroutine alone
+	lastSigning atomic.Pointer[checkpointSigning] // nil: this node has signed no checkpoint since its start
 
 	backupNotes      waitingBackupNotes
 	sessions         sessionQueue

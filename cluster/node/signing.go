@@ -19,7 +19,7 @@ import (
 
 const (
 	// checkpointEvery is how often the leader has the log signed when there is news, unless its module is slow. Who waits for a
-	// checkpoint asks for one at once.
+	// checkpoint asks for one at once, unless a TPM is busy: see signing_pace.go.
 	checkpointEvery = time.Second
 	// checkpointPollInterval is how often a caller that waits for a checkpoint looks whether there is one.
 	checkpointPollInterval = 100 * time.Millisecond
@@ -90,8 +90,8 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 	if info == nil || n.Memory == nil || n.fork.Load() != nil {
 		return nil
 	}
-	i, err := View(n, machine.State.Intent)
-	if err != nil || i.Tree == "" || i.SignedBy(n.NodeID) {
+	i, err := n.awaitIntentToSign(ctx)
+	if err != nil || i.Tree == "" {
 		return err
 	}
 	failpoint.Hit("log-intent")
@@ -106,7 +106,7 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 		return ModuleError("signing a checkpoint", err)
 	}
 	text := audit.CheckpointText(audit.Origin(info.TrustDomain, i.Tree), i.Size, i.Root)
-	began := time.Now()
+	began, signing := time.Now(), checkpointSigning{intended: i.Time, began: n.Time()}
 	lines, err := audit.Sign(n.Rand, text, audit.CosignerName(info.TrustDomain, n.NodeID), int64(i.Time)/1000, key)
 	if err != nil {
 		return ModuleError("signing a checkpoint", err)
@@ -115,7 +115,8 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 	if sign.EffectsSignature, err = n.signWithLogKey(key, sign.EffectsText(info.TrustDomain)); err != nil {
 		return ModuleError("signing a checkpoint", err)
 	}
-	n.checkpointSigningTook = time.Since(began)
+	signing.took = time.Since(began)
+	n.lastSigning.Store(&signing)
 	failpoint.Hit("log-signed")
 
 	// A node signs below the floor too. The old nodes that still serve need a majority for their receipts.
@@ -243,7 +244,7 @@ func (n *Node) proposeCheckpointAsLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now, interval := n.Time(), pace.Interval(checkpointEvery, n.checkpointSigningTook)
+	now, interval := n.Time(), pace.Interval(checkpointEvery, n.readLastSigning().took)
 	if head.Size == 0 || !i.Due(head, now) || i.Published && now-i.Time < account.Time(interval.Milliseconds())*9/10 {
 		return nil
 	}
@@ -268,6 +269,10 @@ func (n *Node) latestCheckpoint(tree string) (machine.Checkpoint, error) {
 // proposeCheckpointIfDue proposes to sign the log as it is, unless that would be refused: many wait for one checkpoint, and look
 // again and again while there is no majority.
 func (n *Node) proposeCheckpointIfDue(ctx context.Context, i machine.Intent) error {
+	if n.shouldDelayProposal(i) {
+		return nil
+	}
+
 	heads, err := n.Engine.Log().Heads()
 	if err != nil || !i.Due(heads[len(heads)-1], n.Time()) {
 		return err

@@ -166,7 +166,7 @@ func TestALeaderWithASlowModuleAsksForCheckpointsLessOften(t *testing.T) {
 		leader := &Node{Config: Config{NodeID: "n1", Engine: laggard, Members: leading{}, Now: func() time.Time { return now }}}
 		leader.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
 		leader.level.hasReachedFloor.Store(true)
-		leader.checkpointSigningTook = tc.signingTook
+		leader.lastSigning.Store(&checkpointSigning{took: tc.signingTook})
 		if err := leader.proposeCheckpointAsLeader(t.Context()); err != nil || laggard.proposed != tc.wantProposed {
 			t.Errorf("%+v: %d proposed, %v", tc, laggard.proposed, err)
 		}

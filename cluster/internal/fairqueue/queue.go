@@ -109,6 +109,13 @@ func (q *Queue) ExpectedWait(r Request) time.Duration {
 	return wait
 }
 
+// WasUsedWithin reports whether a caller has waited or had a turn during the last period of this length.
+func (q *Queue) WasUsedWithin(period time.Duration) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.root.users > 0 || time.Since(q.freedAt) < period
+}
+
 // enqueue returns nil if the backlog is too long.
 func (q *Queue) enqueue(r Request) *turn {
 	q.mu.Lock()

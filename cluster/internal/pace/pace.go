@@ -15,3 +15,15 @@ const (
 func Interval(usual, signingTook time.Duration) time.Duration {
 	return max(usual, min(slowdown*signingTook, MaxInterval))
 }
+
+const (
+	// receiptSlowdown keeps the checkpoints that receipts ask for to a quarter of a busy module's time.
+	receiptSlowdown = 4
+	// maxReceiptInterval leaves time to sign within the three seconds for which an answer waits for its receipt.
+	maxReceiptInterval = 1500 * time.Millisecond
+)
+
+// ReceiptInterval returns the least time between two checkpoints on a busy module, if somebody waits for the second.
+func ReceiptInterval(signingTook time.Duration) time.Duration {
+	return min(receiptSlowdown*signingTook, maxReceiptInterval)
+}
