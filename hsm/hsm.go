@@ -86,10 +86,10 @@ type KeyName string
 const (
 	KeyWrapping    KeyName = "wrapping"     // AES-256: seals seeds and cluster keys
 	KeyBinding     KeyName = "binding"      // HMAC-SHA-256: tags sealed records
-	KeyDeviceTrust KeyName = "device-trust" // P-256: signs device certificates and browser-trust tokens
+	KeyDeviceTrust KeyName = "device-trust" // P-256: signs device certificates
 	KeyAuthority   KeyName = "authority"    // P-256: signs the certificates of nodes and clients
 	KeyCode        KeyName = "code"         // HMAC-SHA-256: sign-in codes that are pushed or sent
-	KeyPepper      KeyName = "pepper"       // HMAC-SHA-256: app passwords and recovery keys
+	KeyPepper      KeyName = "pepper"       // HMAC-SHA-256: app passwords, recovery keys and trusted browsers' tokens
 )
 
 // Keys of one node; they never leave its module.

@@ -180,3 +180,7 @@ const LevelPermits = 10
 // abandoned QR code expires within the hour, and an app password opens one service. From it on, a node may propose
 // SkipCodes, and set Browser.Verifier, ManagedPolicy.NoResetWait, and Suspend.Directory for an unlinked account.
 const LevelSafeDefaults = 10
+
+// LevelBrowserMACs is the feature level from which a trusted browser's new token is a MAC, and not a signature. From it
+// on, a node may set IssuesMAC of TrustBrowser and CheckBrowser.
+const LevelBrowserMACs = 10

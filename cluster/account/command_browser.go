@@ -8,6 +8,8 @@ type TrustBrowser struct {
 	Browser Browser `cbor:"1,keyasint"`
 	SignIn  string  `cbor:"2,keyasint"`
 	MACs    uint32  `cbor:"3,keyasint,omitempty"`
+	// IssuesMAC is true if the browser's token will be a MAC, and not a signature. It needs LevelBrowserMACs.
+	IssuesMAC bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (*TrustBrowser) operationName() string { return "trust-browser" }
@@ -29,15 +31,17 @@ func (q *TrustBrowser) macCount() uint32 { return q.MACs }
 func (*TrustBrowser) decidesAnyName() {}
 
 // CheckBrowser asks whether a browser is trusted now. The command contains neither the browser's token nor the
-// signature in that token: anyone who reads the log of commands from a disk could sign in with them.
+// MAC or signature in that token: anyone who reads the log of commands from a disk could sign in with them.
 type CheckBrowser struct {
 	ID     string `cbor:"1,keyasint,omitempty"` // as in the token; empty: there was no token
 	N      uint32 `cbor:"2,keyasint,omitempty"` // as in the token
 	Digest []byte `cbor:"3,keyasint"`           // MAC of the front-end's id of the browser that shows the token
-	// Genuine says that the device-trust key signed the token for this account and browser.
-	Genuine bool        `cbor:"4,keyasint,omitempty"`
-	MACs    uint32      `cbor:"5,keyasint,omitempty"`
-	Session *NewSession `cbor:"100,keyasint,omitempty"`
+	// Genuine says that the cluster issued the token for this account and browser.
+	Genuine bool   `cbor:"4,keyasint,omitempty"`
+	MACs    uint32 `cbor:"5,keyasint,omitempty"`
+	// IssuesMAC is true if the next token is a MAC, which MACs includes. It needs LevelBrowserMACs.
+	IssuesMAC bool        `cbor:"6,keyasint,omitempty"`
+	Session   *NewSession `cbor:"100,keyasint,omitempty"`
 }
 
 func (*CheckBrowser) operationName() string { return "verify-browser" }
@@ -47,6 +51,7 @@ func (q *CheckBrowser) validate(v *validation) {
 	v.checkText("browser", q.ID, 0, MaxID)
 	v.check(len(q.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	v.check(q.ID != "" || !q.Genuine && q.N == 0, "browser", "has token fields but no id")
+	v.check(!q.IssuesMAC || q.MACs > 0, "browser", "its MACs must include that of the next token")
 }
 
 func (q *CheckBrowser) fingerprint() (kind uint8, about uint64) {

@@ -115,15 +115,23 @@ func BrowserMessage(tenant, account, browser string) []byte {
 	return message.New(browserDomain, tenant, account, browser)
 }
 
-// BrowserTokenMessage is what the device-trust key signs: the domain string, tenant, account, digest, id and N as eight
-// bytes, high byte first. Each part follows its length in four bytes.
+// BrowserMACMessage returns the message whose MAC under the pepper is in a trusted browser's token: the domain string,
+// tenant, account, the front-end's id of the browser, the id of its trust, and N as eight bytes, high byte first. Each
+// part follows its length in four bytes.
+func BrowserMACMessage(tenant, account, browser, id string, number uint32) []byte {
+	return message.New(tokenMACDomain, tenant, account, browser, id, message.Uint64(uint64(number)))
+}
+
+// BrowserTokenMessage is what the device-trust key signs for a token below LevelBrowserMACs. It is like
+// BrowserMACMessage, with the browser's digest instead of the front-end's id.
 func BrowserTokenMessage(tenant, account string, digest []byte, id string, number uint32) []byte {
 	return message.New(tokenDomain, tenant, account, string(digest), id, message.Uint64(uint64(number)))
 }
 
 const (
-	browserDomain = "strongroom/browser/v1"
-	tokenDomain   = "strongroom/browser-token/v1"
+	browserDomain  = "strongroom/browser/v1"
+	tokenDomain    = "strongroom/browser-token/v1"
+	tokenMACDomain = "strongroom/browser-token/v2"
 )
 
 // LinkMessage is what the pepper MACs to make a link's token, which is the first LinkTokenSize bytes of the MAC. The

@@ -55,7 +55,7 @@ func (q *TrustBrowser) decide(policy Policy, prev *State, cmd *Command) Decision
 	if len(gone) > 0 && decision.Entry != nil {
 		decision.Entry.Detail = "in the place of " + strings.Join(gone, " ")
 	}
-	decision.logTokenSigning(browser.ID)
+	decision.logTokenSigning(browser.ID, q.IssuesMAC)
 	notice := signInNotice(NoticeBrowserTrusted, signIn)
 	notice.Credential, notice.Name, notice.Nonce, notice.Expires = browser.ID, browser.Name, nil, browser.Expires
 	notice.Devices = prev.devicesToNotify(signIn)
@@ -71,12 +71,17 @@ func firstTokenNumber(salt []byte) uint32 {
 	return binary.BigEndian.Uint32(b[:])>>2 + 1
 }
 
-// logTokenSigning adds a log entry for signing a trusted browser's token, which happens once this decision is
-// committed.
-func (d *Decision) logTokenSigning(id string) {
-	if d.addEntry(opSignToken, deviceTrustKey, id); len(d.Also) > 0 {
+// logTokenSigning adds a log entry for a trusted browser's new token, which is given out once this decision is
+// committed. The token is one MAC under the pepper, or else a signature of the device-trust key.
+func (d *Decision) logTokenSigning(id string, isMAC bool) {
+	key, macs := deviceTrustKey, uint32(0)
+	if isMAC {
+		key, macs = PepperKey, 1
+	}
+
+	if d.addEntry(opSignToken, key, id); len(d.Also) > 0 {
 		entry := d.Also[len(d.Also)-1]
-		entry.MACs, entry.Detail = 0, ""
+		entry.MACs, entry.Detail = macs, ""
 	}
 }
 

@@ -356,3 +356,35 @@ func TestBrowserMessages(t *testing.T) {
 		t.Errorf("the message of a token is\n%x, not\n%x", got, want)
 	}
 }
+
+// The log counts each MAC once: that of a token which is given out has an entry of its own.
+func TestTokenThatIsAMACIsLoggedUnderThePepper(t *testing.T) {
+	const tokenEntry = `"operation":"sign-browser-token","key":"pepper","subject":"b1","key_version":1,"macs":1,`
+	w := holder(t, "phone")
+	w.verified("s1")
+	trust := w.trustBrowser("b1", "mac", "s1")
+	trust.TrustBrowser.IssuesMAC = true
+	if w.want(Done, trust); !w.logged(tokenEntry + `"outcome":"done"`) {
+		t.Errorf("the entries are %s", w.entries[len(w.entries)-2:])
+	}
+
+	check := func(isGenuine bool) *Command {
+		c := w.checkBrowser("b1", "mac", w.number("b1"))
+		c.CheckBrowser.Genuine, c.CheckBrowser.IssuesMAC, c.CheckBrowser.MACs = isGenuine, true, 3
+		return c
+	}
+	if w.want(Wrong, check(false)); !w.logged(`"macs":3,"outcome":"wrong"`) || w.logged(tokenEntry+`"outcome":"wrong"`) {
+		t.Errorf("the entries are %s", w.entries[len(w.entries)-2:])
+	}
+	if w.want(Accepted, check(true)); !w.logged(`"macs":2,"outcome":"accepted"`) || !w.logged(tokenEntry+`"outcome":"accepted"`) {
+		t.Errorf("the entries are %s", w.entries[len(w.entries)-2:])
+	}
+}
+
+func TestMessageOfABrowsersMACNeverChanges(t *testing.T) {
+	const want = "\x00\x00\x00\x1bstrongroom/browser-token/v2" + "\x00\x00\x00\x04acme" + "\x00\x00\x00\x03ann" +
+		"\x00\x00\x00\x06cookie" + "\x00\x00\x00\x02b1" + "\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x07"
+	if got := BrowserMACMessage("acme", "ann", "cookie", "b1", 7); string(got) != want {
+		t.Errorf("the message is %q", got)
+	}
+}

@@ -2,7 +2,7 @@ package account
 
 import "slices"
 
-// decide checks a trusted browser's token, and rotates it. It charges nothing for a wrong token, because a signature
+// decide checks a trusted browser's token, and rotates it. It charges nothing for a wrong token, because a token
 // can't be guessed. It also works on a locked account: somebody who guesses codes must not lock out the owner's
 // browser.
 func (q *CheckBrowser) decide(policy Policy, prev *State, cmd *Command) Decision {
@@ -50,8 +50,11 @@ func (q *CheckBrowser) decide(policy Policy, prev *State, cmd *Command) Decision
 	}
 
 	result.outcome, result.credential = Accepted, browser.ID
+	if q.IssuesMAC {
+		result.macs-- // the token's own entry counts that one
+	}
 	decision := saveAndRemember(next, cmd, result)
-	decision.logTokenSigning(browser.ID)
+	decision.logTokenSigning(browser.ID, q.IssuesMAC)
 	return decision
 }
 

@@ -10,8 +10,8 @@ type Browsers struct {
 	List []Browser `cbor:"1,keyasint,omitempty"` // at most MaxBrowsers
 }
 
-// Browser is one trusted browser. Its token isn't stored: it is the device-trust key's signature of a
-// BrowserTokenMessage, and N says which token is valid.
+// Browser is one trusted browser. Its token isn't stored: it is the pepper's MAC of a BrowserMACMessage, and N
+// says which token is valid.
 type Browser struct {
 	ID string `cbor:"1,keyasint"`
 	// Digest is the pepper's MAC of a BrowserMessage. So a state doesn't reveal the front-end's id of the browser.

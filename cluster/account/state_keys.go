@@ -18,7 +18,7 @@ type KeyVersions struct {
 }
 
 // Rotation says which version of three cluster keys is in use: the key that computes sent codes, the MAC key for stored
-// secrets (the pepper), and the key that signs trusted browsers' tokens. They are rotated together. In all fields and
+// secrets (the pepper), and the device-trust key. They are rotated together. In all fields and
 // results of this file, version 0 is the first one.
 type Rotation struct {
 	Version  uint32 `cbor:"1,keyasint,omitempty"`

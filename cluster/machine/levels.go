@@ -41,6 +41,7 @@ import (
 //	   the use of operators' keys, and which nodes write backups off the nodes
 //	10 step-ups are enforced for every tenant, and need the sign-in's secret or a permit. An account remembers that it
 //	   had a factor until two-factor is turned off. A tenant says whether a second factor is required.
+//	   A trusted browser's token is a MAC under the pepper.
 //	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
 //
 // Only a test changes it, to have the program of the last release.

@@ -76,7 +76,7 @@ func TestEveryActHasAnEntry(t *testing.T) {
 		"sign-device-certificate done device-trust "+id, "enrol-device step-up-needed * -", "verify accepted "+id+" -",
 		"verify spent "+id+" -", "resynchronise accepted "+id+" -", "report-device-signed-in done - "+id,
 		"report-device-signed-out done - "+id, "trust-browser done pepper "+b.id.Reveal(),
-		"sign-browser-token done device-trust "+b.id.Reveal(), "verify-browser accepted pepper "+b.id.Reveal(),
+		"sign-browser-token done pepper "+b.id.Reveal(), "verify-browser accepted pepper "+b.id.Reveal(),
 		"sign-out-browser done pepper *", "revoke-browsers done - -", "verify-device accepted "+id+" *")
 
 	// A forgotten password, and a recovery.

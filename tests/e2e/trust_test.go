@@ -87,7 +87,7 @@ func TestATrustedBrowserNeedsNoCode(t *testing.T) {
 		cookie string
 		token  string
 	}{
-		{"a changed signature", alice, b.cookie.Reveal(), string(changed)},
+		{"a changed MAC", alice, b.cookie.Reveal(), string(changed)},
 		{"another browser", alice, "another cookie ...", b.token.Reveal()},
 		{"another account", bob, b.cookie.Reveal(), b.token.Reveal()},
 		{"no account", x.Nobody(), b.cookie.Reveal(), b.token.Reveal()},

@@ -123,22 +123,24 @@ func (a Attempt) TypedMAC(ctx context.Context, text string) ([]byte, error) {
 	return a.computeTypedMAC(ctx, 0, text)
 }
 
-// PepperWithTypedMAC returns the MAC of a message under the pepper, and the TypedMAC of a text. It takes one call of the
+// PeppersWithTypedMAC returns the TypedMAC of a text, and the MACs of messages under the pepper. It takes one call of the
 // module, so a TPM loads the pepper once.
-func (a Attempt) PepperWithTypedMAC(ctx context.Context, message []byte, text string) (mac, typedMAC []byte, err error) {
-	messages := [][]byte{message}
+func (a Attempt) PeppersWithTypedMAC(
+	ctx context.Context, text string, messages ...[]byte,
+) (macs [][]byte, typedMAC []byte, err error) {
+	count := len(messages)
 	if typedMessage := a.TypedMessage(text); typedMessage != nil {
 		messages = append(messages, typedMessage)
 	}
 
-	macs, err := a.Node.Peppers(ctx, messages...)
+	macs, err = a.Node.Peppers(ctx, messages...)
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(macs) > 1 {
-		typedMAC = macs[1][:account.MinCodeMAC]
+	if len(macs) > count {
+		typedMAC = macs[count][:account.MinCodeMAC]
 	}
-	return macs[0], typedMAC, nil
+	return macs[:count], typedMAC, nil
 }
 
 func (a Attempt) computeTypedMAC(ctx context.Context, key uint32, text string) ([]byte, error) {

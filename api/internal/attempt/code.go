@@ -68,11 +68,11 @@ func (p *PasswordAndCode) textForRunToMAC() (string, bool) { return p.Text, true
 func (p *PasswordAndCode) evaluate(ctx context.Context, e evaluation) error {
 	if p.repeat == nil {
 		repeatMessage := message.New("strongroom/repeat/v1", e.Caller.Tenant, e.Account, p.Text)
-		mac, typedMAC, err := e.PepperWithTypedMAC(ctx, repeatMessage, p.Text)
+		macs, typedMAC, err := e.PeppersWithTypedMAC(ctx, p.Text, repeatMessage)
 		if err != nil {
 			return err
 		}
-		p.repeat, p.typedMAC = mac[:account.RepeatSize], typedMAC
+		p.repeat, p.typedMAC = macs[0][:account.RepeatSize], typedMAC
 	}
 	if !e.state.Answered(e.cmd.Request, e.cmd.Time) { // a retry may need the MAC under an earlier pepper
 		e.cmd.CodeMAC = p.typedMAC

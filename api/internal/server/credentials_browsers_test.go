@@ -43,7 +43,7 @@ func TestATrustedBrowserGetsANewTokenEachTime(t *testing.T) {
 	if err != nil || again.Issued.Credential != id || again.Entry != made.Entry {
 		t.Errorf("the same request again: %+v, %v", again, err)
 	}
-	// Both tokens are signatures over the same number: either is right.
+	// Both tokens are for the same number: either is right.
 	first := o.show(t, "first", o.name, cookie, again.Issued.BrowserToken)
 	if first.Outcome != wire.Accepted || first.Credential != id || first.Assurance != wire.AssurancePassword {
 		t.Fatalf("%+v", first)
@@ -187,12 +187,16 @@ func TestWhatTimeDoesToCredentials(t *testing.T) {
 }
 
 func TestTokensOfBrowsersHaveTheirForm(t *testing.T) {
-	token, err := browserToken{"mfzgk5dfon2gs3th", 7, []byte("signature!")}.encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := "AWFyZXRlc3RpbmcAAAAHc2lnbmF0dXJlIQ"; string(token.Reveal()) != want {
-		t.Errorf("the token is %s, not %s", token.Reveal(), want)
+	for version, want := range map[byte]string{
+		signedToken: "AWFyZXRlc3RpbmcAAAAHc2lnbmF0dXJlIQ", macToken: "AmFyZXRlc3RpbmcAAAAHc2lnbmF0dXJlIQ",
+	} {
+		token, err := browserToken{version, "mfzgk5dfon2gs3th", 7, []byte("signature!")}.encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(token.Reveal()) != want {
+			t.Errorf("the token is %s, not %s", token.Reveal(), want)
+		}
 	}
 	if _, err := (browserToken{id: "not an id"}).encode(); err == nil {
 		t.Error("a token has an id that nobody drew")
@@ -212,14 +216,14 @@ func FuzzParseBrowserToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		token, ok := parseBrowserToken(text)
 		if !ok {
-			if token.id != "" || token.n != 0 || token.signature != nil {
+			if token.id != "" || token.n != 0 || token.proof != nil {
 				t.Errorf("%q is none, and gives %+v", text, token)
 			}
 			return
 		}
 		again, err := token.encode()
-		if err != nil || !bytes.Equal(again.Reveal(), text) || len(token.signature) == 0 ||
-			len(token.signature) > maxBrowserSignature {
+		if err != nil || !bytes.Equal(again.Reveal(), text) || len(token.proof) == 0 ||
+			len(token.proof) > maxBrowserProof {
 			t.Errorf("%q is read as %+v, which is %q, %v", text, token, again.Reveal(), err)
 		}
 	})

@@ -30,10 +30,10 @@ const maxKeys = 50_000
 var systemKeys = map[string]string{
 	"wrapping":     "Encrypts the stored seeds and keys, and backups",
 	"binding":      "Ties each stored seed to its account",
-	"device-trust": "Signs for trusted devices and browsers",
+	"device-trust": "Signs for trusted devices, and formerly for browsers",
 	"authority":    "Signs the certificates of servers and clients",
 	"code":         "Computes the codes that are sent to people",
-	"pepper":       "Checks app passwords, backup codes, links and similar secrets",
+	"pepper":       "Checks app passwords, backup codes, links, trusted browsers and similar secrets",
 	"identity":     "Identifies a server",
 	"log":          "Signs the log",
 	"prior":        "Encrypts what is needed to undo turning two-factor protection on; servers replace it regularly",
