@@ -142,23 +142,23 @@ func (p *Pool) confirmWrongCode(s Session) error {
 	return p.selfTest(s)
 }
 
-// pepperTestMessage is the message of confirmPepper. Its MAC has no other use.
-var pepperTestMessage = message.New("strongroom/pepper-test/v1")
+// loadedKeyTestMessage is the message of confirmLoadedKey. Its MACs have no other use.
+var loadedKeyTestMessage = message.New("strongroom/loaded-key-test/v1")
 
-// confirmPepper is the self-test after MACs under a version of the pepper. A TPM still has that key loaded, so the test
-// there is one more MAC under it, where the test seed would take three commands. The known answer is the one that the
-// TPM gave in a call that passed the ordinary self-test.
-func (p *Pool) confirmPepper(s Session, version uint32) error {
+// confirmLoadedKey is the self-test after MACs under a cluster key. A TPM still has that key loaded, so the test there
+// is one more MAC under it, where the test seed would take three commands. The known answer is the one that the TPM
+// gave in a call that passed the ordinary self-test.
+func (p *Pool) confirmLoadedKey(s Session, name KeyName) error {
 	if _, slow := p.backend.(slowBackend); !slow {
 		return p.selfTest(s)
 	}
 
-	mac, err := computePepperMAC(s, version, pepperTestMessage)
+	macs, err := s.KeyedMAC(name, [][]byte{loadedKeyTestMessage})
 	if err != nil {
 		return err
 	}
-	known, isKnown := p.pepperAnswers.Load(version)
-	if isKnown && hmac.Equal(mac, known.([]byte)) {
+	known, isKnown := p.knownAnswers.Load(name)
+	if isKnown && hmac.Equal(macs[0], known.([]byte)) {
 		return nil
 	}
 
@@ -166,10 +166,10 @@ func (p *Pool) confirmPepper(s Session, version uint32) error {
 		return err
 	}
 	if isKnown { // one of the two answers was wrong, and so may this call's be
-		p.pepperAnswers.Delete(version)
-		return fmt.Errorf("%w: the pepper gave two different MACs of one message", ErrSession)
+		p.knownAnswers.Delete(name)
+		return fmt.Errorf("%w: the %s key gave two different MACs of one message", ErrSession, name)
 	}
-	p.pepperAnswers.Store(version, mac)
+	p.knownAnswers.Store(name, macs[0])
 	return nil
 }
 

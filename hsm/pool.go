@@ -76,9 +76,9 @@ type Pool struct {
 	down      chan struct{} // closed while the module is not usable
 	installed []SealedKey   // to be installed again after a recovery
 
-	decoySeed     atomic.Pointer[SealedSeed] // see loadOrCreateDecoy
-	testSeed      atomic.Pointer[testSeed]
-	pepperAnswers sync.Map // of []byte, by version: see confirmPepper
+	decoySeed    atomic.Pointer[SealedSeed] // see loadOrCreateDecoy
+	testSeed     atomic.Pointer[testSeed]
+	knownAnswers sync.Map // of []byte, by KeyName: see confirmLoadedKey
 
 	suspects          suspectSet
 	postponed         suspectSet  // tests that can wait: see runPostponedEvery

@@ -9,9 +9,14 @@ import (
 
 // TextSent returns the digits of a sent code in clear, for a text message or a voice call.
 func (p *Pool) TextSent(ctx context.Context, c SentCode) (*Secret, error) {
-	return callWithSelfTest(ctx, p, func(s Session) (*Secret, error) {
+	return callWithRetry(ctx, p, func(s Session) (*Secret, error) {
 		macs, err := computeSentMACs(s, []SentCode{c})
 		if err != nil {
+			return nil, p.confirmBySelfTest(s, err)
+		}
+		defer wipeMACs(macs)
+
+		if err := p.confirmLoadedKey(s, KeyCode.OfVersion(c.Version)); err != nil {
 			return nil, err
 		}
 		return NewSecret([]byte(c.codeFromMAC(macs[0]).Reveal())), nil
@@ -49,13 +54,19 @@ func WebhookBinding(tenant, destination string, version uint32) Binding {
 	return Binding{Tenant: tenant, Account: webhookAccount, Credential: destination, Version: version}
 }
 
-// SignNotice computes the MAC of a notice with the secret of a webhook.
+// SignNotice computes the MAC of a notice with the secret of a webhook. A TPM is spared the self-test: the receiver
+// checks the MAC, and a notice that it refuses is sent again.
 func (p *Pool) SignNotice(ctx context.Context, b Binding, secret SealedSeed, content []byte) ([]byte, error) {
 	if b.Account != webhookAccount {
 		return nil, fmt.Errorf("signing a webhook notice: the given secret does not belong to a webhook")
 	}
-	macs, err := callWithSelfTest(ctx, p, func(s Session) ([][]byte, error) {
-		return p.computeMACs(s, Evaluation{Binding: b, Seed: secret, Messages: [][]byte{content}})
+
+	macs, err := callWithRetry(ctx, p, func(s Session) ([][]byte, error) {
+		macs, err := p.computeMACs(s, Evaluation{Binding: b, Seed: secret, Messages: [][]byte{content}})
+		if _, isSlow := p.backend.(slowBackend); isSlow && err == nil {
+			return macs, nil
+		}
+		return macs, p.confirmBySelfTest(s, err)
 	})
 	if err != nil {
 		return nil, err
@@ -80,6 +91,6 @@ func (p *Pool) PepperOfVersion(ctx context.Context, version uint32, messages [][
 			}
 			all = append(all, mac)
 		}
-		return all, p.confirmPepper(s, version)
+		return all, p.confirmLoadedKey(s, KeyPepper.OfVersion(version))
 	})
 }
