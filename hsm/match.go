@@ -204,6 +204,9 @@ func wipeMACs(macs [][]byte) {
 // decoyBinding is the binding of decoy and test seeds. No account can have it, because its tenant is empty.
 var decoyBinding = Binding{Account: "decoy", Credential: "decoy", Version: 1}
 
+// IsDecoy reports whether the binding is that of decoy and test seeds, which protect nothing.
+func (b Binding) IsDecoy() bool { return b == decoyBinding }
+
 // loadOrCreateDecoy returns a seed that belongs to no account, and makes it on first use. Comparing with it makes an
 // account without credentials take as long as any other. If cold is true, the decoy is unloaded first, to imitate the
 // timing of a seed that isn't cached.

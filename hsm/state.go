@@ -47,8 +47,10 @@ type State struct {
 	Misses        uint64 // that had to unseal it
 	Evictions     uint64
 	Recoveries    uint64
-	Check         time.Duration // that the last health check took
-	Command       time.Duration // that each of the last three commands took at least
+	// BorrowFailures counts the keys for which a TPM's direct device was busy or forbidden.
+	BorrowFailures uint64
+	Check          time.Duration // that the last health check took
+	Command        time.Duration // that each of the last three commands took at least
 }
 
 // Reason returns the text of an error for State.Reason. It leaves out that the module is gone: State.Status says that.
@@ -74,8 +76,14 @@ func (p *Pool) State() State {
 	s.Resident = p.resident.len()
 	s.Hits, s.Misses, s.Evictions, s.Recoveries = c.hits.Load(), c.misses.Load(), c.evictions.Load(), c.recoveries.Load()
 	s.Check, s.Command = time.Duration(c.lastCheckTook.Load()), p.meter.CommandTime()
+	if borrower, borrows := p.backend.(borrowingBackend); borrows {
+		s.BorrowFailures = borrower.CountBorrowFailures()
+	}
 	return s
 }
+
+// borrowingBackend is a TPM that borrows its direct device.
+type borrowingBackend interface{ CountBorrowFailures() uint64 }
 
 // setState changes the status and calls OnChange. The status PINRefused is final.
 func (p *Pool) setState(status Status, reason error) {

@@ -50,6 +50,7 @@ var fileOpeners = map[string]struct {
 	"appliance/internal/node/datadir/memory.go":             {1, ownFile},
 	"appliance/internal/node/datadir/owners.go":             {4, "folders, and SoftHSM's configuration, which is read as SoftHSM reads it"},
 	"appliance/internal/node/fence/guard.go":                {1, ownFile},
+	"appliance/internal/node/modulecheck/tpm_report.go":     {3, ownFile},
 	"appliance/internal/node/safe/statement.go":             {1, ownFile},
 	"appliance/internal/image/initrd/disk.go":               {1, notText},
 	"appliance/internal/image/supervisor/installer_disk.go": {2, notText},

@@ -37,11 +37,21 @@ const (
 	approvalHandle  tpm2.TPMHandle = 0x01530000 // NV index: the approval of one recipient; those of the days follow
 )
 
+// The handles from which a TPM lists what is in its working memory.
+const (
+	firstLoadedObject  tpm2.TPMHandle = 0x80000000
+	firstLoadedSession tpm2.TPMHandle = 0x02000000
+	firstSavedSession  tpm2.TPMHandle = 0x03000000
+)
+
 // Config says which TPM to use.
 type Config struct {
 	// Path is that of the device: /dev/tpmrm0, which several programs can use at once. A Unix socket leads to a TPM in
 	// software.
 	Path string
+	// Borrows makes MACs use /dev/tpm0 whenever that is free, if Path is /dev/tpmrm0. Set it only for a service that is
+	// restarted: a process that is killed leaves a key loaded, and the next one unloads it.
+	Borrows bool
 	// Approval is the public key (P-256) that signs to whom the cluster's keys may go. It has to be the same on all nodes.
 	Approval *ecdsa.PublicKey
 	// PIN reads the PIN that protects imported wrapping keys, and so everything under them. If it is nil, access to the
@@ -74,6 +84,8 @@ type Backend struct {
 	sealingVersion atomic.Uint32          // version of the wrapping key that seals; 0: not chosen
 	ownerWarning   atomic.Pointer[string] // nil: there is none
 	meter          activity.Meter
+	borrowing      borrowing
+	sessions       sessionWatch
 
 	mu         sync.Mutex // one conversation with the TPM
 	tpm        link
@@ -131,8 +143,7 @@ func (b *Backend) checkCodes() error {
 // IsOutOfRoom says whether the TPM has refused a command because other programs use its memory. An hsm.Pool doesn't take
 // that for a broken key.
 func (b *Backend) IsOutOfRoom(err error) bool {
-	return errors.Is(err, tpm2.TPMRCObjectMemory) || errors.Is(err, tpm2.TPMRCSessionMemory) ||
-		errors.Is(err, tpm2.TPMRCSessionHandles) || errors.Is(err, tpm2.TPMRCMemory)
+	return errors.Is(err, tpm2.TPMRCObjectMemory) || errors.Is(err, tpm2.TPMRCMemory) || IsSessionRefused(err)
 }
 
 func newBackend(c Config) (b *Backend, err error) {
@@ -140,13 +151,22 @@ func newBackend(c Config) (b *Backend, err error) {
 		return nil, err
 	}
 	b = &Backend{config: c, seeds: make(map[hsm.Handle]loadedSeed)}
+	if c.Borrows {
+		b.borrowing.device, _ = DirectDevice(c.Path)
+	}
 	b.officer, b.policy, err = approvalPolicy(c.Approval)
 	return b, err
 }
 
 // connect connects to the TPM, and asks which one it is.
 func (b *Backend) connect() (hsm.Info, error) {
+	b.flushHeldKey()
 	_ = b.tpm.Close()
+
+	b.borrowing.mayHaveLeftover = true
+	if direct := b.borrowDirectDevice(); direct != nil { // that unloads the key of a killed process
+		_ = direct.Close()
+	}
 	err := b.makeRoomAndReadPIN()
 	if err != nil {
 		return hsm.Info{}, err
@@ -154,9 +174,9 @@ func (b *Backend) connect() (hsm.Info, error) {
 	if b.tpm, err = dial(b.config.Path); err != nil {
 		return hsm.Info{}, err
 	}
-	b.tpm.meter = &b.meter
+	b.tpm.meter, b.tpm.wasSessionRefused = &b.meter, &b.sessions.wasRefused
 	b.keyCache, b.installed, b.resealing = make(map[tpm2.TPMHandle]object), make(map[hsm.KeyName]clusterKey), nil
-	b.entries, b.held = nil, nil
+	b.entries = nil
 	if err := b.tpm.flushLeftovers(); err != nil {
 		return hsm.Info{}, err
 	}
@@ -182,7 +202,12 @@ func (b *Backend) makeRoomAndReadPIN() error {
 	if l, err := dial(b.config.Path); err == nil {
 		_ = errors.Join(l.flushLeftovers(), l.Close()) // connect meets the same errors, and reports them
 	}
-	return b.readPIN()
+
+	err := b.readPIN()
+	if b.pin != nil && b.IsOutOfRoom(err) { // a recovery keeps the PIN that it has: other programs must not stop codes
+		return nil
+	}
+	return err
 }
 
 // flushLeftovers unloads the objects and sessions that a killed process left. /dev/tpmrm0 does that itself. The loaded
@@ -192,8 +217,7 @@ func (l link) flushLeftovers() error {
 		return nil
 	}
 
-	const transient, loaded = 0x80000000, 0x02000000
-	for _, from := range []tpm2.TPMHandle{transient, loaded} {
+	for _, from := range []tpm2.TPMHandle{firstLoadedObject, firstLoadedSession} {
 		left, err := l.listHandles(from)
 		if err != nil {
 			return err
@@ -201,7 +225,7 @@ func (l link) flushLeftovers() error {
 		for _, h := range left {
 			// An object that stays takes room from later work, which would then be blamed on other programs.
 			_, err := tpm2.FlushContext{FlushHandle: h}.Execute(l)
-			if err != nil && from == transient && !errors.Is(err, tpm2.TPMRCHandle) {
+			if err != nil && from == firstLoadedObject && !errors.Is(err, tpm2.TPMRCHandle) {
 				return fmt.Errorf("unloading an object that was left in the TPM: %w", err)
 			}
 		}
@@ -284,10 +308,17 @@ func (l link) checkRequiredCommands() error {
 
 // Info describes the TPM. Its warning can change while the TPM is open.
 func (b *Backend) Info() hsm.Info {
-	info := b.info
-	if warning := b.ownerWarning.Load(); warning != nil {
-		info.Warning = strings.TrimSuffix(*warning+"; "+info.Warning, "; ")
+	var warnings []string
+	for _, warning := range []*string{
+		b.sessions.warning.Load(), b.ownerWarning.Load(), &b.info.Warning, new(b.borrowing.describeFailure()),
+	} {
+		if warning != nil && *warning != "" {
+			warnings = append(warnings, *warning)
+		}
 	}
+
+	info := b.info
+	info.Warning = strings.Join(warnings, "; ")
 	return info
 }
 

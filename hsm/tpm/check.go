@@ -128,6 +128,7 @@ func (b *Backend) runTrials(ctx context.Context, more ...trial) (results []Trial
 		return []Trial{{What: "supported firmware", For: "everything", How: unfitReason(err), Cure: firmwareCure}}, err
 	}
 
+	defer pauseBorrowers(b.config.Path)()
 	defer b.tpm.useResourceManager(b.config.Path)()
 	var failed []string
 	for _, t := range slices.Concat(basicTrials, more) {

@@ -24,7 +24,17 @@ func TestCommandsOfEachOperation(t *testing.T) {
 	check(t, m.CreateWrappingKey(ctx, 1))
 	pepper, err := m.GenerateClusterKey(ctx, hsm.KeyPepper, 1)
 	check(t, err)
-	check(t, m.InstallClusterKeys(ctx, []hsm.SealedKey{pepper}))
+	codeKey, err := m.GenerateClusterKey(ctx, hsm.KeyCode, 1)
+	check(t, err)
+	check(t, m.InstallClusterKeys(ctx, []hsm.SealedKey{pepper, codeKey}))
+	sendCode := func() error {
+		_, err := m.TextSent(ctx, hsm.SentCode{Message: []byte("a sign-in"), Digits: 6})
+		return err
+	}
+	check(t, sendCode()) // learns the answer of the self-test
+	webhook := hsm.WebhookBinding("tenant", "frontend", 1)
+	webhookSecret, err := m.ImportSeed(ctx, webhook, hsm.SHA256, hsm.NewSecret(make([]byte, 32)))
+	check(t, err)
 	var records []hsm.RecordWindow
 	for i, seed := range []string{"12345678901234567890", "another seed", "a third seed"} {
 		b := hsm.Binding{Tenant: "tenant", Account: "ann", Credential: fmt.Sprint(i), Version: 1}
@@ -69,6 +79,8 @@ func TestCommandsOfEachOperation(t *testing.T) {
 		{"right code of the step before", 4, match("338314", 3, fingerprintKey)},
 		{"wrong code", 5, match("000000", 1, fingerprintKey)},
 		{"wrong code, 3 credentials", 15, match("000000", 3, fingerprintKey)},
+		{"code to send", 4, sendCode},
+		{"notice", 3, func() error { _, err := m.SignNotice(ctx, webhook, webhookSecret, []byte("notice")); return err }},
 		{"new device", 12, func() error { _, _, err := m.GenerateSeed(ctx, home, hsm.SHA1, device.PublicKey()); return err }},
 		{"signature", 1, func() error { _, err := signer.Sign(nil, make([]byte, 32), crypto.SHA256); return err }},
 		{"listing the keys of days", 1, func() error { _, err := m.DayKeys(ctx); return err }},
@@ -82,8 +94,8 @@ func TestCommandsOfEachOperation(t *testing.T) {
 	}
 	for _, s := range slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds) {
 		rate := func(operation string, managed bool) float64 { return s.CodesPerSecond(sent[operation], managed) }
-		t.Logf("%s: %.1f right and %.1f wrong codes a second; %.1f right ones with /dev/tpm0; a signature takes %v", s.Chip,
-			rate("right code", true), rate("wrong code", true), rate("right code", false), s.Takes(sent["signature"], true))
+		t.Logf("%s: %.1f right and %.1f wrong codes a second; %.1f right ones without borrowing; a signature takes %v", s.Chip,
+			rate("right code", false), rate("wrong code", false), rate("right code", true), s.Takes(sent["signature"], true))
 	}
 }
 

@@ -3,15 +3,11 @@ package tpm_test
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-tpm/tpm2"
-	"github.com/google/go-tpm/tpm2/transport"
-	"github.com/google/go-tpm/tpm2/transport/linuxudstpm"
 
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/hsmtest/swtpm"
@@ -71,38 +67,6 @@ func TestKeysOfAnEarlierReleaseMakeRoom(t *testing.T) {
 	if days, err := m.DayKeys(t.Context()); err != nil || len(days) != 15 || slices.Min(days) != firstDay-1 {
 		t.Errorf("the keys of %v are there, %v", days, err)
 	}
-}
-
-// exclusiveDevice is /dev/tpm0 while a program has it open.
-type exclusiveDevice struct {
-	transport.TPMCloser
-	isOpen *bool
-}
-
-func (d exclusiveDevice) Close() error {
-	*d.isOpen = false
-	return d.TPMCloser.Close()
-}
-
-// provideDevices imitates Linux's drivers/char/tpm: /dev/tpm0 opens once at a time, and /dev/tpmrm0 always. It returns
-// the first of them.
-func provideDevices(t *testing.T, direct, managed *swtpm.TPM) *swtpm.TPM {
-	isOpen := false
-	tpm.ReplaceDevices(t, func(path string) (transport.TPMCloser, error) {
-		switch {
-		case path == "/dev/tpmrm9999":
-			return linuxudstpm.Open(managed.Path)
-		case path != "/dev/tpm9999":
-			return nil, fs.ErrNotExist
-		case isOpen:
-			return nil, &fs.PathError{Op: "open", Path: path, Err: syscall.EBUSY}
-		}
-
-		isOpen = true
-		opened, err := linuxudstpm.Open(direct.Path)
-		return exclusiveDevice{opened, &isOpen}, err
-	})
-	return &swtpm.TPM{Path: "/dev/tpm9999"}
 }
 
 func TestADeviceThatOpensOnce(t *testing.T) {

@@ -36,11 +36,13 @@ var Leaks = checkFirmwareLeak
 // UseFormerPIN locks new keys as earlier releases did.
 func (b *Backend) UseFormerPIN() { b.pin = b.legacyPIN }
 
-// SetOwnerCheckInterval changes ownerCheckEvery for one test, which must not be parallel.
-func SetOwnerCheckInterval(t *testing.T, every time.Duration) {
-	before := ownerCheckEvery
-	ownerCheckEvery = every
-	t.Cleanup(func() { ownerCheckEvery = before })
+// SkipWaits makes each health check a full one, and ends all patience with the direct device. The test must not be parallel.
+func SkipWaits(t *testing.T) {
+	for _, wait := range []*time.Duration{&recheckEvery, &borrowPatience, &directDeviceWait} {
+		before := *wait
+		*wait = 0
+		t.Cleanup(func() { *wait = before })
+	}
 }
 
 // ReplaceDevices has a function open what isn't a socket.

@@ -147,7 +147,7 @@ func TestOpeningTheResourceManagerKeepsTheSessionOfANode(t *testing.T) {
 	_, flushSession, err := tpm2.PolicySession(thiefAt(t, k).tpm, tpm2.TPMAlgSHA256, 16)
 	check(t, err)
 
-	check(t, open(t, &swtpm.TPM{Path: "/dev/tpmrm9999"}).Close())
+	check(t, open(t, &swtpm.TPM{Path: managedPath}).Close())
 	if err := flushSession(); err != nil {
 		t.Errorf("the session is gone: %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,12 +24,19 @@ type link struct {
 	ownerPassword []byte              // see loadOwnerPassword
 	meter         *activity.Meter
 	isManaged     bool // it goes through the kernel's resource manager
+	// wasSessionRefused, unless it is nil, says how the last try to start a session has ended.
+	wasSessionRefused *atomic.Bool
+}
+
+func isSocket(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&fs.ModeSocket != 0
 }
 
 // dial opens a device, or the Unix socket of a TPM in software.
 func dial(path string) (link, error) {
 	open := openDevice
-	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeSocket != 0 {
+	if isSocket(path) {
 		open = openSocket
 	}
 	t, err := open(path)
@@ -81,14 +89,18 @@ const testingTime = 5 * time.Second
 // Each command and each response begins with a header: a tag, the size, and the code.
 const headerSize, codeOffset = 10, 6
 
+// readCode returns the code of a command or of a response, or 0 if it has no header.
+func readCode(message []byte) uint32 {
+	if len(message) < headerSize {
+		return 0
+	}
+	return binary.BigEndian.Uint32(message[codeOffset:])
+}
+
 // kindOfCommand says how long a TPM may take for a command. A write to its flash memory may have to erase blocks first.
 // TPM2_Create is ordinary, because a serving node creates only HMAC keys with it.
 func kindOfCommand(command []byte) activity.Kind {
-	if len(command) < headerSize {
-		return activity.Ordinary
-	}
-
-	switch tpm2.TPMCC(binary.BigEndian.Uint32(command[codeOffset:])) {
+	switch tpm2.TPMCC(readCode(command)) {
 	case tpm2.TPMCCCreatePrimary, tpm2.TPMCCEvictControl, tpm2.TPMCCNVDefineSpace, tpm2.TPMCCNVUndefineSpace,
 		tpm2.TPMCCNVWrite, tpm2.TPMCCNVIncrement:
 		return activity.Lengthy
@@ -101,6 +113,22 @@ func (b *Backend) Activity() *activity.Meter { return &b.meter }
 
 // Send sends a command. go-tpm sends it again when the answer is TPM_RC_RETRY.
 func (l link) Send(command []byte) ([]byte, error) {
+	response, err := l.sendUntilReady(command)
+	if tpm2.TPMCC(readCode(command)) != tpm2.TPMCCStartAuthSession {
+		return response, err
+	}
+
+	if errors.Is(err, syscall.EFAULT) { // Linux's answer if it can't save the session (tpm2_save_context)
+		err = errSessionNotSaved
+	}
+	if l.wasSessionRefused != nil {
+		l.wasSessionRefused.Store(IsSessionRefused(err) || IsSessionRefused(tpm2.TPMRC(readCode(response))))
+	}
+	return response, err
+}
+
+// sendUntilReady sends a command, and repeats it while the TPM tests itself.
+func (l link) sendUntilReady(command []byte) ([]byte, error) {
 	if l.transport == nil {
 		return nil, fmt.Errorf("asking the TPM: it is not open: %w", hsm.ErrGone)
 	}
@@ -117,7 +145,7 @@ func (l link) Send(command []byte) ([]byte, error) {
 		if len(response) < headerSize {
 			return nil, fmt.Errorf("asking the TPM: %w: its response has only %d bytes", hsm.ErrGone, len(response))
 		}
-		switch code := tpm2.TPMRC(binary.BigEndian.Uint32(response[codeOffset:])); code {
+		switch code := tpm2.TPMRC(readCode(response)); code {
 		case tpm2.TPMRCYielded, tpm2.TPMRCTesting:
 			if time.Since(began) < testingTime {
 				continue

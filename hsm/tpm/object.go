@@ -125,13 +125,24 @@ func (s sealedObject) public2B() tpm2.TPM2BPublic { return tpm2.BytesAs2B[tpm2.T
 // createObject makes an object under a parent. data is the secret to import, or nil if the TPM is to generate one. It
 // is sent to the TPM encrypted, because an attacker can listen on the chip's bus.
 func (l link) createObject(parent object, template tpm2.TPMTPublic, auth, data []byte) (sealedObject, error) {
+	if data == nil {
+		return l.createObjectInSessions(parent, template, auth, nil)
+	}
+
+	encrypting := tpm2.HMAC(tpm2.TPMAlgSHA256, nonceSize, tpm2.AESEncryption(128, tpm2.EncryptIn),
+		tpm2.Salted(parent.handle, parent.public))
+	return l.createObjectInSessions(parent, template, auth, data, encrypting)
+}
+
+// createObjectInSessions is createObject with the caller's sessions. Without one, data crosses the bus in clear.
+func (l link) createObjectInSessions(
+	parent object, template tpm2.TPMTPublic, auth, data []byte, sessions ...tpm2.Session,
+) (sealedObject, error) {
 	sensitive := &tpm2.TPMSSensitiveCreate{UserAuth: tpm2.TPM2BAuth{Buffer: auth}}
-	var sessions []tpm2.Session
 	if data != nil {
 		sensitive.Data = tpm2.NewTPMUSensitiveCreate(&tpm2.TPM2BSensitiveData{Buffer: data})
-		sessions = append(sessions, tpm2.HMAC(tpm2.TPMAlgSHA256, nonceSize, tpm2.AESEncryption(128, tpm2.EncryptIn),
-			tpm2.Salted(parent.handle, parent.public)))
 	}
+
 	r, err := tpm2.Create{
 		ParentHandle: parent.authHandle(nil), InPublic: tpm2.New2B(template),
 		InSensitive: tpm2.TPM2BSensitiveCreate{Sensitive: sensitive},

@@ -2,6 +2,7 @@ package tpm
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-const ownerCure = "put it into the file that module.owner_password_file names, or remove it with `tpm2_changeauth -c owner -p PASSWORD`"
+const ownerCure = "put it into the file that module.owner_password_file or --owner-password-file names, " +
+	"or remove it with `tpm2_changeauth -c owner -p PASSWORD`"
 
 var errOwnerPassword = fmt.Errorf("the TPM's owner hierarchy has a password that Strongroom doesn't have: %s: %w", ownerCure, hsm.ErrUnfit)
 
@@ -26,8 +28,8 @@ func explainHierarchy(err error) error {
 	return fmt.Errorf("the TPM's storage hierarchy is off. Turn it on in the firmware's menu: %w", err)
 }
 
-// ownerCheckEvery is how often a health check also tries the owner's password.
-var ownerCheckEvery = 15 * time.Second
+// recheckEvery is how often a health check also tries the owner's password, and a session if the last one was refused.
+var recheckEvery = 15 * time.Second
 
 // ownerAuthSet is the bit of TPMA_PERMANENT that says that the owner hierarchy has a password.
 const ownerAuthSet = 1
@@ -85,15 +87,19 @@ func (l *link) loadOwnerPassword(read func() (*hsm.Secret, error)) error {
 	return nil
 }
 
-// tryOwnerPassword checks a password of the owner hierarchy, without changing anything or making a key. A wrong
-// password costs nothing: the dictionary lockout doesn't cover the owner hierarchy.
+// tryOwnerPassword checks a password of the owner hierarchy, without changing anything. A wrong password costs nothing:
+// the dictionary lockout doesn't cover the owner hierarchy. It starts no session, because of errSessionNotSaved.
 func (l link) tryOwnerPassword(password []byte) error {
-	session, end, err := tpm2.PolicySession(l, tpm2.TPMAlgSHA256, nonceSize)
-	if err == nil {
-		defer func() { _ = end() }()
-		l.ownerPassword = password
-		_, err = tpm2.PolicySecret{AuthHandle: l.OwnerAuth(), PolicySession: session.Handle()}.Execute(l)
+	l.ownerPassword = password
+	err := l.keepClockRate()
+	if errors.Is(err, tpm2.TPMRCCommandCode) { // this is slower, but every TPM has it
+		var made *tpm2.CreatePrimaryResponse
+		made, err = tpm2.CreatePrimary{PrimaryHandle: l.OwnerAuth(), InPublic: tpm2.New2B(rootKeyTemplate)}.Execute(l)
+		if err == nil {
+			l.flush(made.ObjectHandle)
+		}
 	}
+
 	if errors.Is(err, tpm2.TPMRCBadAuth) || errors.Is(err, tpm2.TPMRCSize) { // a password can be too long
 		return errOwnerPassword
 	}
@@ -103,11 +109,43 @@ func (l link) tryOwnerPassword(password []byte) error {
 	return nil
 }
 
+// keepClockRate sends TPM2_ClockRateAdjust with TPM_CLOCK_NO_CHANGE, which needs the owner's password and does nothing.
+// go-tpm lacks this command.
+func (l link) keepClockRate() error {
+	const (
+		authBeforePassword = 4 + 2 + 1 + 2 // the session's handle, an empty nonce, the attributes, and the password's size
+		noChange           = 0
+		layerOfLinux       = 11 << 16 // Linux adds it when it answers for a TPM that lacks a command
+	)
+	authSize := authBeforePassword + len(l.ownerPassword)
+	size := headerSize + 4 + 4 + authSize + 1
+
+	command := binary.BigEndian.AppendUint16(make([]byte, 0, size), uint16(tpm2.TPMSTSessions))
+	for _, word := range []uint32{
+		uint32(size), uint32(tpm2.TPMCCClockRateAdjust), uint32(tpm2.TPMRHOwner), uint32(authSize), uint32(tpm2.TPMRSPW),
+	} {
+		command = binary.BigEndian.AppendUint32(command, word)
+	}
+	command = append(command, 0, 0, 0) // the nonce and the attributes
+	command = binary.BigEndian.AppendUint16(command, uint16(len(l.ownerPassword)))
+	command = append(append(command, l.ownerPassword...), noChange)
+	defer clear(command)
+
+	response, err := l.Send(command)
+	if err != nil {
+		return err
+	}
+	if code := tpm2.TPMRC(readCode(response) &^ layerOfLinux); code != tpm2.TPMRCSuccess {
+		return code
+	}
+	return nil
+}
+
 // checkOwnerPasswordIfDue periodically verifies the configured password of the owner hierarchy, and sets or clears a
 // warning. Verifying codes doesn't need that password. So without this check, nobody would notice that it has changed
 // until the next start fails.
 func (b *Backend) checkOwnerPasswordIfDue() {
-	if time.Since(b.ownerCheckedAt) < ownerCheckEvery {
+	if time.Since(b.ownerCheckedAt) < recheckEvery {
 		return
 	}
 	b.ownerCheckedAt = time.Now()

@@ -75,7 +75,7 @@ func TestOwnerPasswordThatChangesIsAWarningUntilItIsKnown(t *testing.T) {
 		t.Errorf("between two checks, a ping sends %v", sent)
 	}
 
-	tpm.SetOwnerCheckInterval(t, 0)
+	tpm.SkipWaits(t)
 	expectWarning := func(want bool) {
 		t.Helper()
 		check(t, s.Ping())

@@ -31,6 +31,7 @@ func (s *session) Ping() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.checkOwnerPasswordIfDue()
+	s.checkSessionsIfDue()
 	versions, err := s.wrappingVersions()
 	if err == nil && len(versions) == 0 && s.sealingVersion.Load() != 0 {
 		return fmt.Errorf("%w: the wrapping key is no longer there: %w", hsm.ErrGone, hsm.ErrReplaced)
@@ -131,8 +132,11 @@ func (s *session) seal(b hsm.Binding, h hsm.Hash, data []byte, device *object) (
 		}
 	}
 
-	place := b.Place()
-	made, err := s.tpm.createObject(parent, hmacKeyTemplate(hash, data == nil, policy), place[:], data)
+	place, template := b.Place(), hmacKeyTemplate(hash, data == nil, policy)
+	made, err := s.tpm.createObject(parent, template, place[:], data)
+	if IsSessionRefused(err) && b.IsDecoy() { // the seed of a self-test protects nothing, and codes need that test
+		made, err = s.tpm.createObjectInSessions(parent, template, place[:], data)
+	}
 	if err != nil {
 		return hsm.SealedSeed{}, sealedObject{}, fmt.Errorf("sealing a seed: %w", err)
 	}
@@ -198,66 +202,6 @@ func (s *session) MAC(handle hsm.Handle, _ hsm.Hash, messages [][]byte) ([][]byt
 		return nil, fmt.Errorf("computing MACs: the seed is not loaded: %w", hsm.ErrSession)
 	}
 	return s.computeMACs(seed.keyVersion, seed.stored, seed.place[:], messages)
-}
-
-// heldKey is the most recently used HMAC key. It stays loaded in the TPM, so that the MACs of several time steps need
-// only one load. Rest, or any other use of the TPM, unloads it.
-type heldKey struct {
-	object
-	stored     sealedObject
-	keyVersion uint32
-}
-
-// lockAndFlush locks b.mu and unloads the held key, for work that may need all the room in the TPM.
-func (b *Backend) lockAndFlush() {
-	b.mu.Lock()
-	b.flushHeldKey()
-}
-
-func (b *Backend) flushHeldKey() {
-	if b.held != nil {
-		b.tpm.flush(b.held.handle)
-		b.held = nil
-	}
-}
-
-// Rest unloads the seed that was used last. An hsm.Pool calls it after each of its calls.
-func (b *Backend) Rest() {
-	b.lockAndFlush()
-	defer b.mu.Unlock()
-}
-
-// computeMACs returns the MAC of each message under a sealed key.
-func (b *Backend) computeMACs(under uint32, s sealedObject, auth []byte, messages [][]byte) (macs [][]byte, err error) {
-	macs = make([][]byte, len(messages))
-	for i, m := range messages {
-		if macs[i], err = b.computeMAC(under, s, auth, m); err != nil {
-			return nil, translateTagError(err)
-		}
-	}
-	return macs, nil
-}
-
-func (b *Backend) computeMAC(under uint32, s sealedObject, auth, message []byte) ([]byte, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if h := b.held; h == nil || h.keyVersion != under || !bytes.Equal(h.stored.Private, s.Private) || !bytes.Equal(h.stored.Public, s.Public) {
-		b.flushHeldKey()
-		parent, err := b.findWrappingKey(under)
-		if err != nil {
-			return nil, err
-		}
-		key, err := b.tpm.loadObject(parent, s)
-		if err != nil {
-			return nil, err
-		}
-		b.held = &heldKey{key, s, under}
-	}
-	mac, err := b.tpm.computeHMAC(b.held.object, auth, message)
-	if err != nil {
-		b.flushHeldKey()
-	}
-	return mac, err
 }
 
 // translateTagError returns hsm.ErrTag if the parent can't open an object, or if the TPM refuses its authorization value.

@@ -1,9 +1,11 @@
 package rig
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,17 +16,41 @@ import (
 	"strongroom.internal/hsm/hsmtest/swtpm"
 )
 
-// SlowTPM is a TPM of a rack that is as slow as a real chip behind /dev/tpmrm0.
+// SlowTPM is a TPM of a rack that is as slow as a real chip.
 type SlowTPM struct {
-	hook  atomic.Pointer[func(tpm2.TPMCC)]
-	speed atomic.Pointer[swtpm.Speed]
+	hook   atomic.Pointer[func(tpm2.TPMCC)]
+	timing atomic.Pointer[swtpm.Timing]
 }
 
-// SetSpeed gives the TPM the timings of another chip. The zero value is as fast as swtpm.
-func (s *SlowTPM) SetSpeed(speed swtpm.Speed) { s.speed.Store(&speed) }
+// SetSpeed gives the TPM the timings of another chip at its slowest: for a node that can't borrow /dev/tpm0. The zero value
+// is as fast as swtpm.
+func (s *SlowTPM) SetSpeed(speed swtpm.Speed) {
+	s.SetTiming(swtpm.Timing{Speed: speed, IsManaged: true})
+}
+
+// SetTiming is SetSpeed for any use of the two devices.
+func (s *SlowTPM) SetTiming(timing swtpm.Timing) { s.timing.Store(&timing) }
 
 // BeforeEachCommand replaces the function that sees each command first. While it blocks, the TPM hangs.
 func (s *SlowTPM) BeforeEachCommand(hook func(tpm2.TPMCC)) { s.hook.Store(&hook) }
+
+// FindSpeed returns the timings of a chip in swtpm.Speeds or swtpm.SlowSpeeds.
+func FindSpeed(t testing.TB, chip string) swtpm.Speed {
+	t.Helper()
+	all := slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds)
+	at := slices.IndexFunc(all, func(s swtpm.Speed) bool { return s.Chip == chip })
+	if at < 0 {
+		t.Fatalf("there are no timings of %q", chip)
+	}
+	return all[at]
+}
+
+// BorrowsDirectDevice reports whether the nodes of a program borrow /dev/tpm0 by default. A proxy can't see that, because
+// a socket has no second device.
+func BorrowsDirectDevice(t testing.TB, program string) bool {
+	t.Helper()
+	return strings.Contains(Shell(t, "", fmt.Sprintf("%q config example", program)), "never_borrow")
+}
 
 // SlowDownTPM starts a proxy for the TPM of a chassis or a safe, and names it in their configuration.
 func SlowDownTPM(t testing.TB, configFile string, speed swtpm.Speed) *SlowTPM {
@@ -47,7 +73,7 @@ func SlowDownTPM(t testing.TB, configFile string, speed swtpm.Speed) *SlowTPM {
 		if hook := chip.hook.Load(); hook != nil {
 			(*hook)(command)
 		}
-		return swtpm.Timing{Speed: *chip.speed.Load(), IsManaged: true}
+		return *chip.timing.Load()
 	})
 	return chip
 }

@@ -149,6 +149,10 @@ func (c *nodeCollector) statusMetrics(s node.ClusterStatus, o node.Outlook) []no
 		{"module_resident_misses_total", "MACs that had to unseal their seed.", counter, float64(m.Misses)},
 		{"module_resident_evictions_total", "Seeds that made room for others.", counter, float64(m.Evictions)},
 		{"module_recoveries_total", "How often the module came back.", counter, float64(m.Recoveries)},
+		{
+			"module_borrow_failures_total", "Uses of a key that took the TPM longer, because /dev/tpm0 was busy or forbidden.",
+			counter, float64(m.BorrowFailures),
+		},
 		{"raft_term", "Raft's term as this node knows it.", gauge, float64(s.Term)},
 		{"raft_applied_index", "Last command that this node applied.", gauge, float64(s.Applied)},
 		{"raft_is_leader", "1 on the leader.", gauge, boolToFloat(s.Leader != "" && s.Leader == s.Node)},

@@ -30,7 +30,7 @@ func TestFullTPMs(t *testing.T) {
 	})
 }
 
-// newMachineWithSmallTPM ID keys=N indexes=N is chassis with a TPM that has only so much room.
+// newMachineWithSmallTPM ID keys=N indexes=N is chassis with a TPM that has only so much room. $ID_TPM is its socket.
 func newMachineWithSmallTPM(ts *testscript.TestScript, neg bool, args []string) {
 	var id string
 	limits := swtpm.Chips["AMD"]
@@ -39,8 +39,9 @@ func newMachineWithSmallTPM(ts *testscript.TestScript, neg bool, args []string) 
 	ts.Check(err)
 
 	t := ts.Value("t").(testing.TB)
-	table := fmt.Sprintf("[module]\nkind = \"tpm\"\npath = %q\napproval_key = %q\n",
-		swtpm.New(t).As(t, limits).Path, ts.MkAbs("approval.pub"))
+	socket := swtpm.New(t).As(t, limits).Path
+	ts.Setenv(id+"_TPM", socket)
+	table := fmt.Sprintf("[module]\nkind = \"tpm\"\npath = %q\napproval_key = %q\n", socket, ts.MkAbs("approval.pub"))
 
 	chassis(ts, neg, []string{id})
 	path := ts.MkAbs(id + "/strongroom.toml")

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -32,7 +33,7 @@ For the program strongroom-module, see strongroom module run.`,
 }
 
 func newCheckModuleCommand(t *term.Terminal) *cobra.Command {
-	var path string
+	var path, device, ownerPasswordFile string
 	s := &safe.Safe{Terminal: t}
 	c := &cobra.Command{
 		Use:   "check",
@@ -40,6 +41,9 @@ func newCheckModuleCommand(t *term.Terminal) *cobra.Command {
 		Long: `Do this before you create a cluster, and before you buy many modules. It tests what a node needs, confined as
 strongroom serve confines the module. It makes keys of its own, also on the token, and destroys them. It logs in, so a
 wrong PIN counts towards the lockout. Only the [module] section of the configuration is used.
+
+With --tpm it needs no configuration. It tries this machine's TPM both as a node's and as a safe, and changes no key of
+another program. Add --output json for a report that you can share.
 
 On a token, it also searches for leaks: standard ways in which anyone with the PIN could extract keys. If the token has
 mechanisms that it can't test, it names them, the verdict is "unknown", and the exit code is 7.
@@ -51,8 +55,15 @@ file twice. Don't do it during a ceremony.
 It times a verification and an enrolment, and estimates how many users three such nodes can serve. That loads a token
 for a second, and a slow TPM for up to half a minute. A token's speeds are per second, with one session and with as many
 as a node uses. The report contains no secrets and no serial numbers, but it includes the token's label.`,
-		Example: "  strongroom module check --config n1.toml --safe safe.toml",
+		Example: "  strongroom module check --tpm --output json\n  strongroom module check --config n1.toml --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
+			if device != "" {
+				return checkUnconfiguredTPM(c, t, device, ownerPasswordFile)
+			}
+			if ownerPasswordFile != "" {
+				return usageError(c, errors.New("--owner-password-file needs --tpm; a configuration has module.owner_password_file"))
+			}
+
 			t.Warn(config.Warnings(path)...)
 			if _, err := config.Read(path); errors.Is(err, fs.ErrNotExist) { // LoadSafe would ask for a safe's folder
 				return err
@@ -87,15 +98,40 @@ as a node uses. The report contains no secrets and no serial numbers, but it inc
 				defer t.Say("the security officer's acts were not tried, and no cluster works without them. `strongroom module check --safe FILE` " +
 					"tries them before you create one")
 			}
-			t.Warn(verdict.Warnings()...)
-			verdict.Release = release.Version
-			return errors.Join(t.Print(verdict), err)
+			return errors.Join(printModuleVerdict(t, verdict), err)
 		},
 	}
 	addConfigFlag(c, &path)
 	c.Flags().Var(safeFlag{&s.Path}, "safe", safeHelp+"; to test it too")
 	_ = c.MarkFlagFilename("safe", "toml")
+	c.Flags().StringVar(&device, "tpm", "", "Test this machine's TPM without a configuration; --tpm=DEVICE names another one")
+	c.Flags().Lookup("tpm").NoOptDefVal = config.Defaults().Boot.TPM
+	c.Flags().StringVar(&ownerPasswordFile, "owner-password-file", "",
+		"File of mode 600 with the owner password for --tpm, if it has one")
 	return c
+}
+
+func checkUnconfiguredTPM(c *cobra.Command, t *term.Terminal, device, ownerPasswordFile string) error {
+	if c.Flags().Changed("config") || c.Flags().Changed("safe") {
+		return usageError(c, errors.New("--tpm can't be combined with --config or --safe"))
+	}
+	device, err := filepath.Abs(device)
+	if err != nil {
+		return err
+	}
+
+	t.Say("trying %s; this can take three minutes", device)
+	verdict, err := modulecheck.JudgeUnconfiguredTPM(c.Context(), device, ownerPasswordFile)
+	if verdict == nil {
+		return err
+	}
+	return errors.Join(printModuleVerdict(t, verdict), err)
+}
+
+func printModuleVerdict(t *term.Terminal, verdict *modulecheck.Verdict) error {
+	t.Warn(verdict.Warnings()...)
+	verdict.Release = release.Version
+	return t.Print(verdict)
 }
 
 func newRunModuleCommand(t *term.Terminal) *cobra.Command {

@@ -27,10 +27,10 @@ var Speeds = []Speed{
 	{Chip: "Infineon", Any: 4.0, HMAC: 14.6, Create: 56.1, Sign: 71.1},
 }
 
-// SlowSpeeds are Speeds with a higher cost of swapping. In the survey's records of AMD 6.24, Nuvoton 7.2.0.2, STMicro
+// SlowSpeeds are Speeds with a higher cost of swapping. In the survey's records of AMD 6.24, Nuvoton 7.2.3.1, STMicro
 // 1.769 and Infineon 5.61, the time of a command rises with the number of loaded objects. We infer that these used
 // /dev/tpmrm0; the records don't say. Intel has no such record, and keeps its estimate.
-var SlowSpeeds = withSwapCosts(map[string]float64{"AMD": 100, "Nuvoton": 18, "STMicro": 75, "Infineon": 184})
+var SlowSpeeds = withSwapCosts(map[string]float64{"AMD": 100, "Nuvoton": 47, "STMicro": 75, "Infineon": 184})
 
 func withSwapCosts(millisByChip map[string]float64) (speeds []Speed) {
 	for _, s := range Speeds {
@@ -60,7 +60,7 @@ func (s Speed) commandMillis(code tpm2.TPMCC) float64 {
 
 // Takes is how long a chip needs for these commands. If it is managed, it is as slow as /dev/tpmrm0: after each command,
 // Linux takes all objects and sessions out of the chip, and puts them back before the next one. Takes counts only the
-// objects of TPM2_Load. The proxies count everything.
+// objects of TPM2_Load. The proxies count everything. For a sign-in at a node that borrows /dev/tpm0, managed is false.
 func (s Speed) Takes(commands []tpm2.TPMCC, managed bool) (took time.Duration) {
 	c := clock{Timing: Timing{Speed: s, IsManaged: managed}}
 	for _, code := range commands {
@@ -80,6 +80,8 @@ func (s Speed) Takes(commands []tpm2.TPMCC, managed bool) (took time.Duration) {
 type Timing struct {
 	Speed
 	IsManaged bool // /dev/tpmrm0 instead of /dev/tpm0
+	// Borrows spares a managed chip the swaps of MACs under a single key, for which a node borrows /dev/tpm0.
+	Borrows bool
 }
 
 // maxMadeUp limits how much a command's delay is shortened to make up for an earlier overrun. Otherwise a chip would be
@@ -96,7 +98,9 @@ type clock struct {
 // advance returns the time of a command that leaves so many objects and sessions loaded.
 func (c *clock) advance(code tpm2.TPMCC, loaded int) time.Duration {
 	took := c.commandMillis(code)
-	if c.IsManaged { // half of a swap comes before the command, and half after it
+	isOfMAC := code == tpm2.TPMCCLoad || code == tpm2.TPMCCHMAC || code == tpm2.TPMCCFlushContext
+	isBorrowed := c.Borrows && isOfMAC && max(c.loaded, loaded) <= 1
+	if c.IsManaged && !isBorrowed { // half of a swap comes before the command, and half after it
 		took += float64(c.loaded+loaded) * c.swapMillis() / 2
 	}
 	c.loaded = loaded
@@ -144,13 +148,8 @@ func (k *TPM) At(t testing.TB, s Speed, managed bool) *TPM {
 	return k.newProxy(t, "-slow", func(command []byte) ([]byte, error) { return c.forward(socket(k.Path), command) })
 }
 
-// ServeSlowly runs the proxy of TPM.At on a listener, for the swtpm at a path, with the timing of /dev/tpmrm0. It asks
-// for the speed with each command, and returns when the listener is closed.
-func ServeSlowly(l net.Listener, path string, speed func() Speed) {
-	ServeWithTiming(l, path, func(tpm2.TPMCC) Timing { return Timing{Speed: speed(), IsManaged: true} })
-}
-
-// ServeWithTiming is ServeSlowly for either device. While timingOf blocks, the TPM hangs.
+// ServeWithTiming runs the proxy of TPM.At on a listener, for the swtpm at a path. It asks for the timing with each
+// command, and returns when the listener is closed. While timingOf blocks, the TPM hangs.
 func ServeWithTiming(l net.Listener, path string, timingOf func(tpm2.TPMCC) Timing) {
 	var c clock
 	serve(l, func(command []byte) ([]byte, error) {
@@ -159,12 +158,12 @@ func ServeWithTiming(l net.Listener, path string, timingOf func(tpm2.TPMCC) Timi
 	})
 }
 
-// CodesPerSecond is how often a chip can run the commands of a code. It leaves out what a busy node needs for itself: three
+// CodesPerSecond is how often a chip can run the commands of a code. It leaves out what a busy node needs for itself: two
 // signatures for each checkpoint, one for its position in Raft's log, and a health check every 2 seconds.
 func (s Speed) CodesPerSecond(commands []tpm2.TPMCC, managed bool) float64 {
 	signature := s.Takes([]tpm2.TPMCC{tpm2.TPMCCSign}, managed)
 	ping := []tpm2.TPMCC{tpm2.TPMCCGetCapability, tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCFlushContext}
-	left := 1 - signingShare(3*signature) - signingShare(signature) - s.Takes(ping, managed).Seconds()/2
+	left := 1 - signingShare(2*signature) - signingShare(signature) - s.Takes(ping, managed).Seconds()/2
 	return left / s.Takes(commands, managed).Seconds()
 }
 

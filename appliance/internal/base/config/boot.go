@@ -64,12 +64,17 @@ func (c *Config) WithModuleTPM(fn func(transport.TPM) error) error {
 
 // withBootTPM opens the TPM that measures the boot, and calls a function with it. If the module is a TPM, this is usually the same
 // one, perhaps under another path. So it gets the module's owner password if it asks for one.
-func (c *Config) withBootTPM(fn func(transport.TPM) error) (err error) {
+func (c *Config) withBootTPM(fn func(transport.TPM) error) error {
+	return c.withBootTPMAt(c.Boot.TPM, fn)
+}
+
+// withBootTPMAt is withBootTPM for one of that TPM's devices.
+func (c *Config) withBootTPMAt(path string, fn func(transport.TPM) error) (err error) {
 	var t transport.TPMCloser
 	if c.Module.Kind == TPM {
-		t, err = tpm.DialAsOwner(c.Boot.TPM, c.OwnerPassword)
+		t, err = tpm.DialAsOwner(path, c.OwnerPassword)
 	} else {
-		t, err = tpm.Dial(c.Boot.TPM)
+		t, err = tpm.Dial(path)
 	}
 	if err != nil {
 		return fmt.Errorf("boot.tpm: %w", err)

@@ -117,6 +117,8 @@ type Module struct {
 	// The file with the password of the TPM's owner hierarchy: one line, as `tpm2_changeauth` takes it, with `hex:`, `str:` or no prefix.
 	// Default: the TPM has none. Limits: an absolute path, mode 600; only for a TPM.
 	OwnerPasswordFile string `toml:"owner_password_file"`
+	// The node leaves `/dev/tpm0` to other programs, and sign-ins take the TPM at least three times as long. Limits: only for a TPM.
+	NeverBorrow bool `toml:"never_borrow"`
 	// Sessions with the module. Default: 16, or what the module allows. Limits: 0 to 4096.
 	Sessions int `toml:"sessions"`
 	// Seeds that stay loaded in the module. Default: 64, or what the module allows. Limits: 0 to 16777216.

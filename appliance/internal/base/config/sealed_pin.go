@@ -16,6 +16,7 @@ import (
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/boot"
+	"strongroom.internal/hsm/tpm"
 )
 
 // pinCredential is the name of a systemd credential (systemd.exec(5), LoadCredentialEncrypted=).
@@ -56,11 +57,21 @@ func (c *Config) unsealPIN() (pin *hsm.Secret, err error) {
 			return nil, err
 		}
 	}
-	err = c.withBootTPM(func(t transport.TPM) error {
+
+	unseal := func(t transport.TPM) error {
 		raw, err := sealed.Open(t, approvals)
 		pin = hsm.NewSecret(raw)
 		return err
-	})
+	}
+	err = c.withBootTPM(unseal)
+
+	// An idle session of another program must not keep a node from starting. The direct device saves no sessions, so it
+	// isn't affected.
+	if direct, hasDirectDevice := tpm.DirectDevice(c.Boot.TPM); hasDirectDevice && tpm.IsSessionRefused(err) {
+		if c.withBootTPMAt(direct, unseal) == nil {
+			return pin, nil
+		}
+	}
 	return pin, c.explainUnsealingError(sealed, err)
 }
 

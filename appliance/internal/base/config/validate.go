@@ -169,6 +169,9 @@ func (m *Module) validateToken(p *problems, credentials bool) {
 	if m.OwnerPasswordFile != "" {
 		p.add("module.owner_password_file: is for a TPM; leave it out for a PKCS#11 token")
 	}
+	if m.NeverBorrow {
+		p.add("module.never_borrow: is for a TPM; leave it out for a PKCS#11 token")
+	}
 	p.checkAbsolutePath("module.softhsm2_conf", m.SoftHSM2Conf)
 }
 

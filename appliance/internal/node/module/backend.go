@@ -10,13 +10,24 @@ import (
 	"strongroom.internal/hsm/tpm"
 )
 
-// OpenBackend opens the configured module.
+// OpenBackend opens the configured module for a command.
 func OpenBackend(ctx context.Context, c *config.Config) (hsm.Backend, error) {
+	return openBackend(ctx, c, false)
+}
+
+// openBackendOfService opens the module of a serving node. Only that borrows a TPM's direct device, because nobody would
+// unload the key of a command that was killed.
+func openBackendOfService(ctx context.Context, c *config.Config) (hsm.Backend, error) {
+	return openBackend(ctx, c, !c.Module.NeverBorrow)
+}
+
+func openBackend(ctx context.Context, c *config.Config, borrows bool) (hsm.Backend, error) {
 	if c.Module.Kind == config.TPM {
 		t, err := TPMConfig(c)
 		if err != nil {
 			return nil, err
 		}
+		t.Borrows = borrows
 		return tpm.Open(ctx, t)
 	}
 	if err := SetSoftHSMEnv(c); err != nil {

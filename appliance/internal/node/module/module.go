@@ -30,24 +30,34 @@ func Open(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, e
 		// A TPM has no sessions to keep alive, and attestation needs all of its room.
 		settings.PingEvery = math.MaxInt64
 	}
-	return openPool(ctx, c, log, settings)
-}
 
-// openForService opens the module of a serving node. It gives up on silent hardware, because other nodes can take over.
-func openForService(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, error) {
-	return openPool(ctx, c, log, hsm.PoolConfig{OnHang: func() {
-		log.Error("the module's library hangs, so this process has to exit")
-		os.Exit(exit.Failure)
-	}})
-}
-
-func openPool(ctx context.Context, c *config.Config, log hclog.Logger, settings hsm.PoolConfig) (*hsm.Pool, error) {
 	backend, err := OpenBackend(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("opening the module: %w", err)
 	}
+	return startPool(ctx, backend, completePoolConfig(settings, c, log))
+}
 
+// openForService opens the module of a serving node. It gives up on silent hardware, because other nodes can take over.
+func openForService(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, error) {
+	settings := hsm.PoolConfig{OnHang: func() {
+		log.Error("the module's library hangs, so this process has to exit")
+		os.Exit(exit.Failure)
+	}}
+
+	backend, err := openBackendOfService(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("opening the module: %w", err)
+	}
+	return startPool(ctx, backend, completePoolConfig(settings, c, log))
+}
+
+func completePoolConfig(settings hsm.PoolConfig, c *config.Config, log hclog.Logger) hsm.PoolConfig {
 	settings.Sessions, settings.Resident, settings.OnChange = c.Module.Sessions, c.Module.Resident, newStateLogger(log)
+	return settings
+}
+
+func startPool(ctx context.Context, backend hsm.Backend, settings hsm.PoolConfig) (*hsm.Pool, error) {
 	pool := hsm.NewPool(backend, settings)
 	if err := pool.Start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the module: %w", err), pool.Close())

@@ -54,6 +54,8 @@ type Verdict struct {
 
 	// Estimate is nil if the node's module has failed a trial.
 	Estimate *Estimate `json:"estimate,omitzero"`
+	// TPM is nil too if the module is no TPM.
+	TPM *TPMReport `json:"tpm,omitzero"`
 }
 
 // Warnings name what the trials don't show: modules in software, unchecked mechanisms, stored keys that leak, and the
@@ -65,6 +67,10 @@ func (v *Verdict) Warnings() (all []string) {
 	}
 	if v.SafeKind == machine.KindSoftware {
 		all = append(all, "the safe"+software)
+	}
+	if v.TPM != nil && v.TPM.DirectDeviceProblem != "" {
+		all = append(all, "the estimate is for a node that can't borrow the TPM's direct device, which this check couldn't open: "+
+			v.TPM.DirectDeviceProblem+`. See "Share the TPM" in tpm.md`)
 	}
 	return slices.Concat(all, listWarnings("the node's module", &v.Report), listWarnings("the safe", v.Safe))
 }
@@ -137,8 +143,7 @@ var errUncheckedMechanisms = term.WithExit(term.ExitNotChecked,
 // measureModule adds the estimate. For a token, that is also a trial, because nothing else uses many sessions at once.
 func (v *Verdict) measureModule(ctx context.Context, c *config.Config) (err error) {
 	if c.Module.Kind == config.TPM {
-		v.Estimate, err = measureTPM(ctx, c)
-		return err
+		return v.measureTPM(ctx, c)
 	}
 
 	if v.Speeds, err = pkcs11.Measure(ctx, module.PKCS11Config(c)); err != nil {

@@ -15,13 +15,18 @@ type Estimate struct {
 	EnrolmentMS    float64 `json:"enrolment_ms"`
 	// CodesPerSecond is how many correct codes one module verifies beside its node's own work.
 	CodesPerSecond float64 `json:"codes_per_second"`
-	Users          int     `json:"users_of_three_nodes"`
+	// PasskeyMS is how long a TPM takes for the checkpoint that a passkey waits for. Passkeys that wait together share one.
+	PasskeyMS float64 `json:"passkey_ms,omitzero"`
+	// CodesBesidePasskeys is CodesPerSecond while passkeys ask for checkpoints without a pause. Only a TPM has it.
+	CodesBesidePasskeys float64 `json:"codes_per_second_beside_passkeys,omitzero"`
+	Users               int     `json:"users_of_three_nodes"`
 	// UsersBySignIn is Users if they all sign in in one other way. Only a TPM has it.
 	UsersBySignIn *UsersBySignIn `json:"users_by_sign_in,omitempty"`
 	Assumptions   string         `json:"assumptions"`
 }
 
-// UsersBySignIn has the users of three nodes for each kind of sign-in. They differ in the commands that a TPM gets.
+// UsersBySignIn has the users of three nodes for each kind of sign-in. They differ in the commands that a TPM gets for
+// the whole sign-in, with the notices to a portal.
 type UsersBySignIn struct {
 	Code            int `json:"code"` // of an app or a token: at the portal, through the agent, or at a gateway
 	Push            int `json:"push"` // the code that a trusted device shows after Allow
@@ -43,8 +48,8 @@ const (
 
 func newEstimate(verification, enrolment time.Duration, codesPerSecond float64) *Estimate {
 	return &Estimate{
-		VerificationMS: roundToDigits(verification.Seconds()*1000, 3),
-		EnrolmentMS:    roundToDigits(enrolment.Seconds()*1000, 3),
+		VerificationMS: toMilliseconds(verification),
+		EnrolmentMS:    toMilliseconds(enrolment),
 		CodesPerSecond: roundToDigits(codesPerSecond, 2),
 		Users:          estimateUsers(codesPerSecond),
 		Assumptions: fmt.Sprintf("Each user sends one correct code within %.0f minutes. "+
@@ -70,32 +75,42 @@ func estimateForToken(speeds []pkcs11.Speed) *Estimate {
 	return newEstimate(codes.Latency, byName[pkcs11.SpeedOfEnrolment].Latency, float64(codes.All))
 }
 
-// estimateForTPM leaves out the time that a busy node needs for itself, because a TPM does one thing at a time: three
+// estimateForTPM leaves out the time that a busy node needs for itself, because a TPM does one thing at a time: two
 // signatures for each checkpoint, one for its position in Raft's log, and a code for each health check.
 func estimateForTPM(t tpm.Timings) *Estimate {
 	const secondsBetweenHealthChecks = 2
-	ownShare := signingShare(3*t.Signature) + signingShare(t.Signature) +
-		t.Verification.Seconds()/secondsBetweenHealthChecks
+	checkpoint := 2 * t.Signature
+	besideCheckpoints := 1 - signingShare(t.Signature) - t.Verification.Seconds()/secondsBetweenHealthChecks
 
-	perSecond := func(takes time.Duration) float64 { return max(0, 1-ownShare) / takes.Seconds() }
+	perSecond := func(takes time.Duration) float64 {
+		return max(0, besideCheckpoints-signingShare(checkpoint)) / takes.Seconds()
+	}
 	users := func(takes time.Duration) int { return estimateUsers(perSecond(takes)) }
 
-	code := t.Verification
-	testedMAC := 2 * code                  // with the self-test
-	twoPepperMACs := code + 2*t.FurtherMAC // their self-test is a third one
+	// macs is the time for so many MACs under one key. Under a cluster key, the last one is a self-test.
+	macs := func(count time.Duration) time.Duration { return t.Verification + (count-1)*t.FurtherMAC }
+	code, sentCode, notice, numberKeys := macs(1), macs(2), macs(1), macs(3)
 
 	estimate := newEstimate(code, t.Enrolment, perSecond(code))
+	estimate.PasskeyMS = toMilliseconds(checkpoint)
+	estimate.CodesBesidePasskeys = roundToDigits(max(0, besideCheckpoints-receiptShare(checkpoint))/code.Seconds(), 2)
 	estimate.UsersBySignIn = &UsersBySignIn{
 		Code: users(code),
-		Push: users(testedMAC + code),
+		Push: users(sentCode + code),
 		// The leader alone opens the number, computes the code and signs the notice.
-		SMS:             users(estimatedNodes*(twoPepperMACs+2*testedMAC) + code),
-		TrustedBrowser:  users(twoPepperMACs + code + t.Signature),
-		PasswordAndCode: users(twoPepperMACs + code),
-		AppPassword:     users(2 * (code + t.FurtherMAC)),
+		SMS:             users(estimatedNodes*(numberKeys+sentCode+notice) + code),
+		TrustedBrowser:  users(macs(5)),
+		PasswordAndCode: users(macs(3) + code),
+		AppPassword:     users(2 * macs(2)),
 		PAM:             users(t.Signature + code),
 	}
 	return estimate
+}
+
+// receiptShare is the part of a busy TPM's time that checkpoints take if receipts keep asking for them. A node starts
+// the next one after four times the duration of the last, but after at most 1.5 seconds: see cluster/internal/pace.
+func receiptShare(checkpoint time.Duration) float64 {
+	return max(1.0/4, checkpoint.Seconds()/1.5)
 }
 
 // signingShare is the part of a TPM's time that a repeated round of signatures takes. A node starts the next round
@@ -104,6 +119,8 @@ func signingShare(round time.Duration) float64 {
 	interval := min(max(time.Second, 10*round), 5*time.Second)
 	return round.Seconds() / interval.Seconds()
 }
+
+func toMilliseconds(d time.Duration) float64 { return roundToDigits(d.Seconds()*1000, 3) }
 
 // roundToDigits rounds a number that isn't negative to some significant digits.
 func roundToDigits(x float64, digits int) float64 {

@@ -2,6 +2,11 @@ package modulecheck
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"errors"
+	"fmt"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
@@ -45,6 +50,40 @@ func checkTPM(ctx context.Context, c *config.Config, progress func(string, ...an
 	return report, backend.Close()
 }
 
+// JudgeUnconfiguredTPM is Judge for a machine that has nothing set up. It tries one TPM both as a node's and as a safe.
+// ownerPasswordFile may be empty.
+func JudgeUnconfiguredTPM(ctx context.Context, device, ownerPasswordFile string) (*Verdict, error) {
+	// On the direct device, a node unloads all that it finds, and that may be another program's.
+	if number, isDevice := strings.CutPrefix(device, "/dev/tpm"); isDevice {
+		device = "/dev/tpmrm" + strings.TrimPrefix(number, "rm")
+	}
+	c := config.Defaults()
+	c.Module = config.Module{Kind: config.TPM, Path: device, OwnerPasswordFile: ownerPasswordFile}
+
+	safe, err := RehearseSafeTPM(ctx, &c)
+	if errors.Is(err, hsm.ErrAnotherPIN) {
+		return nil, fmt.Errorf("%s has the keys of a node, which need its PIN. Leave out --tpm, "+
+			"so that the check uses the node's configuration", device)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return Judge(ctx, &c, safe)
+}
+
+// describeTPMToCheck is module.TPMConfig. For JudgeUnconfiguredTPM, which has no approval key, it makes a throwaway one.
+func describeTPMToCheck(c *config.Config) (tpm.Config, error) {
+	if c.Module.ApprovalKey != "" {
+		return module.TPMConfig(c)
+	}
+
+	approver, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return tpm.Config{}, err
+	}
+	return tpm.Config{Path: c.Module.Path, Approval: &approver.PublicKey, OwnerPassword: c.OwnerPassword}, nil
+}
+
 // RehearseSafeTPM is Rehearse for a TPM that is the safe.
 func RehearseSafeTPM(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
 	module.LimitWaits()
@@ -55,7 +94,7 @@ func RehearseSafeTPM(ctx context.Context, c *config.Config) (*pkcs11.Report, err
 type tpmCheck func(context.Context, tpm.Config) (hsm.Info, []tpm.Trial, error)
 
 func rehearseTPM(ctx context.Context, c *config.Config, check tpmCheck) (*pkcs11.Report, error) {
-	chip, err := module.TPMConfig(c)
+	chip, err := describeTPMToCheck(c)
 	if err != nil {
 		return nil, err
 	}
@@ -76,16 +115,19 @@ func rehearseTPM(ctx context.Context, c *config.Config, check tpmCheck) (*pkcs11
 	return report, nil
 }
 
-func measureTPM(ctx context.Context, c *config.Config) (*Estimate, error) {
-	chip, err := module.TPMConfig(c)
+func (v *Verdict) measureTPM(ctx context.Context, c *config.Config) error {
+	chip, err := describeTPMToCheck(c)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	timings, err := tpm.Measure(ctx, chip)
+	chip.Borrows = !c.Module.NeverBorrow
+
+	measured, err := tpm.Measure(ctx, chip)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return estimateForTPM(timings), nil
+	v.Estimate, v.TPM = estimateForTPM(measured.Timings), newTPMReport(c.Module.Path, measured)
+	return nil
 }
 
 func reportFromInfo(i hsm.Info) *pkcs11.Report {
