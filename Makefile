@@ -162,6 +162,10 @@ year: install-interop go-version ## Run nodes and clients for a year under a shi
 debian: install-debian go-version ## Install, use, upgrade and purge the package on new machines with Debian 12 and 13; needs root
 	go test -tags debian -count=1 -v -timeout 2h $(TESTFLAGS) ./tests/debian
 
+.PHONY: kernel-test
+kernel-test: install-kernel go-version ## Share a TPM between a node and other programs, on Debian's kernel in QEMU; needs root on amd64
+	go test -tags kernel -count=1 -v -timeout 1h $(TESTFLAGS) ./tests/kernel
+
 .PHONY: image-test
 image-test: install-image-test go-version ## Boot the image in QEMU with Secure Boot and a TPM: install, pair, attack, update and erase it; needs root
 	@appliance/image/fetch
@@ -177,7 +181,7 @@ release-test: install-release-test go-version ## Use the files of "make release"
 ##@ Measure
 
 .PHONY: bench
-bench: install-run build ## Measure three nodes beside three of Vault on this machine; tests/bench/README.md has the BENCHFLAGS
+bench: install-run build ## Measure what sign-ins cost a TPM, and three nodes beside three of Vault; tests/bench/README.md has the BENCHFLAGS
 	go run ./tests/bench $(BENCHFLAGS)
 
 .PHONY: outages
@@ -199,10 +203,10 @@ test-programs: go-version
 	install -C -D -t bin/test bin/test-build/strongroom{,-module}
 
 .PHONY: install-run install-unit install-interop install-package install-debian install-image install-image-test go-version
-.PHONY: install-release install-release-check install-release-test
+.PHONY: install-kernel install-release install-release-check install-release-test
 install-run:
 	@.ci/install-debian run $(HARDWARE)
-install-unit install-test install-interop install-package install-debian install-image install-image-test install-release install-release-check install-release-test:
+install-unit install-test install-interop install-package install-debian install-image install-image-test install-kernel install-release install-release-check install-release-test:
 	@.ci/install-debian $(@:install-%=%)
 go-version:
 	@.ci/go-version
