@@ -44,6 +44,7 @@ type part struct {
 }
 
 var parts = []part{
+	{"signins", measureSignIns},
 	{"vault", measureBesideVault},
 	{"agent", measureAgent},
 	{"large", measureLarge},
@@ -65,14 +66,14 @@ func mainCode() int {
 	flag.IntVar(&o.sessions, "sessions", hsm.DefaultSessions, "sessions of each slow module")
 	flag.StringVar(&o.vault, "vault", "vault", "the program vault; empty leaves it out")
 	flag.StringVar(&o.before, "before", "",
-		"the strongroom program of an earlier version, which the parts vault, slow, rush, overload and joins measure too")
+		"the strongroom program of an earlier version, which the parts signins, vault, slow, rush, overload and joins measure too")
 	flag.StringVar(&o.chips, "chips", "",
 		"the makers of TPMs in the parts rush and overload, with commas between them: AMD, Intel, STMicro, Nuvoton and Infineon. "+
-			"AMD-slow has the slower profile, and in rush, AMD/tpm0 has no resource manager. "+
+			"AMD-slow has the slower profile, and in rush, AMD/tpmrm0 is a node that can't borrow /dev/tpm0. "+
 			"Default: all for rush, the last two for overload")
 	flag.StringVar(&o.cgroup, "cgroup", findOwnCgroup(), "the cgroup's folder in which each server gets a CPU quota")
-	const partNames = "vault, agent, large, slow, rush, overload, floor, joins and repairs"
-	only := flag.String("only", "vault", "the parts to measure, with commas between them: "+partNames)
+	const partNames = "signins, vault, agent, large, slow, rush, overload, floor, joins and repairs"
+	only := flag.String("only", "signins,vault", "the parts to measure, with commas between them: "+partNames)
 	flag.Parse()
 	names := strings.Split(*only, ",")
 	chosen := slices.DeleteFunc(parts, func(p part) bool { return !slices.Contains(names, p.name) })

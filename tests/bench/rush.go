@@ -51,12 +51,12 @@ func measureRush(ctx context.Context, o options, dir string) error {
 	speeds := slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds)
 	var timings []swtpm.Timing
 	for name := range strings.SplitSeq(cmp.Or(o.chips, "AMD,Intel,STMicro,Nuvoton,Infineon"), ",") {
-		chip, isDirect := strings.CutSuffix(name, "/tpm0")
+		chip, neverBorrows := strings.CutSuffix(name, "/tpmrm0")
 		i := slices.IndexFunc(speeds, func(s swtpm.Speed) bool { return s.Chip == chip })
 		if i < 0 {
 			return fmt.Errorf("-chips: there are no timings of %q; -help lists the makers", chip)
 		}
-		timing := swtpm.Timing{Speed: speeds[i], IsManaged: !isDirect}
+		timing := swtpm.Timing{Speed: speeds[i], IsManaged: true, Borrows: !neverBorrows}
 		timing.Chip = name
 		timings = append(timings, timing)
 	}
@@ -118,7 +118,7 @@ func (r *rush) slowDownTPM(socket string) (net.Listener, error) {
 }
 
 func (r *rush) measureChip(ctx context.Context, timing swtpm.Timing) error {
-	capacity := float64(len(r.cluster.nodes)) * timing.CodesPerSecond(swtpm.SignInCommands["code"], timing.IsManaged)
+	capacity := float64(len(r.cluster.nodes)) * timing.CodesPerSecond(swtpm.SignInCommands["code"], !timing.Borrows)
 	// Enough people for two steps of time, and so many victims that none is locked before its row ends.
 	people, victims := max(0, int(60*capacity)-r.people.total), int(capacity)
 	if _, err := r.cluster.create(ctx, 8, people+victims, timed); err != nil {

@@ -38,14 +38,18 @@ type company struct {
 	noisy   *path          // another gateway of that RADIUS connector
 	portal  string         // the URL of that portal
 	oneNode []*firmwaresim.Chassis
+
+	directory *rig.Directory
+	mail      *rig.MailServer
 }
 
 // BenchmarkOverload prints its tables. "Overload" in tests/bench/README.md describes them.
 func BenchmarkOverload(b *testing.B) {
 	c := newCompany(b)
 	for chip := range strings.SplitSeq(cmp.Or(os.Getenv("STRONGROOM_BENCH_CHIPS"), "Infineon,Nuvoton"), ",") {
-		c.speed = findSpeed(b, chip)
+		c.speed = rig.FindSpeed(b, chip)
 		c.measureLoads()
+		c.measureMailAfterRush()
 		c.measureFloods()
 	}
 }
@@ -53,12 +57,13 @@ func BenchmarkOverload(b *testing.B) {
 func newCompany(b *testing.B) *company {
 	c := &company{site: newSite(b), rows: regexp.MustCompile(os.Getenv("STRONGROOM_BENCH_ROWS"))}
 	c.oneNode = c.Chassis[:1]
-	directory := rig.StartOpenLDAP(b, "")
+	c.directory, c.mail = rig.StartOpenLDAP(b, ""), rig.StartMailServer(b)
+	portalTables := c.directory.Table() + fmt.Sprintf("[smtp]\nurl = %q\nfrom = '2fa@acme.example'\n", c.mail.Clear)
 
 	startPaths := func(suffix string, nodes []*firmwaresim.Chassis) (paths []*path) {
 		var gateway, portal *path
 		gateway, c.noisy = c.startRADIUS("radius"+suffix, nodes)
-		portal, c.portal = c.startPortal("portal"+suffix, nodes, directory)
+		portal, c.portal = c.startPortal("portal"+suffix, nodes, portalTables)
 		return []*path{c.startAgent("agent"+suffix, nodes), gateway, portal, c.describePAM("pam"+suffix, nodes)}
 	}
 	c.atAll, c.atOne = startPaths("-all", c.Chassis), startPaths("-one", c.oneNode)
@@ -67,12 +72,13 @@ func newCompany(b *testing.B) *company {
 	for i, count := range []int{300, 2000, 300, 300} {
 		var people *rig.Directory
 		if c.atOne[i].prepare != nil {
-			people = directory
+			people = c.directory
 		}
 		c.atOne[i].addUsers(c.enrolUsers(strings.ToLower(c.atOne[i].name), count, people))
 		c.atAll[i].idle = c.atOne[i].idle
 	}
 	c.noisy.idle = c.atOne[1].idle
+	c.sendNoticesTo(c.portal) // only now, so that the enrolments cause no mail
 
 	c.tenfold = slices.Clone(c.atOne)
 	c.tenfold[3] = c.imitatePAM("pam-tenfold", c.oneNode)
@@ -81,7 +87,7 @@ func newCompany(b *testing.B) *company {
 }
 
 func (c *company) capacityOf(p *path) float64 {
-	return c.speed.CodesPerSecond(swtpm.SignInCommands[p.cost], true)
+	return c.speed.CodesPerSecond(swtpm.SignInCommands[p.cost], !c.borrows)
 }
 
 // tally is what became of the sign-ins of a row.
@@ -137,7 +143,7 @@ func (c *company) beginRow(paths ...*path) context.Context {
 		}
 	}
 
-	c.setSpeed(c.speed)
+	c.setUsualTiming(c.speed)
 	return rig.Deadline(c.t, warmUp+measuredTime)
 }
 
@@ -195,6 +201,25 @@ func (c *company) measureRecovery(p *path) (recovery time.Duration) {
 	}
 	probes.Wait()
 	return recovery
+}
+
+// measureMailAfterRush adds a factor when a rush at the portal ends, and waits for the security mail about that.
+func (c *company) measureMailAfterRush() {
+	const name = "a security mail after a rush at the portal"
+	if !c.rows.MatchString(name) {
+		return
+	}
+
+	portal := c.atOne[2]
+	ctx := c.beginRow(portal)
+	stop := sendUsers(portal, 3*c.capacityOf(portal), func(outcome, time.Duration) {}).start(ctx)
+	<-ctx.Done()
+	ended := time.Now()
+	defer stop()
+
+	owner := c.enrolUsers("owner"+strings.ToLower(c.speed.Chip), 1, c.directory)[0]
+	c.mail.Got(1, owner.name+"@mail.example", "")
+	fmt.Printf("\n%s: %s takes %v, with the enrolment\n", c.speed.Chip, name, time.Since(ended).Round(10*time.Millisecond))
 }
 
 func (c *company) measureFloods() {

@@ -58,7 +58,8 @@ func expectOutcome(t *testing.T, want string, answer *wire.Answer) {
 	}
 }
 
-func TestSignInsCostWhatTheEstimatesCount(t *testing.T) {
+// TestSignInsCostWhatTheManualCounts has the sign-ins that begin at a portal or send notices.
+func TestVerificationsCostWhatTheEstimatesCount(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	newOwner := func() (rig.Person, *user) {
@@ -69,10 +70,6 @@ func TestSignInsCostWhatTheEstimatesCount(t *testing.T) {
 	}
 
 	for kind, prepare := range map[string]func() func(){
-		"code": func() func() {
-			p, u := newOwner()
-			return func() { expectOutcome(t, wire.Accepted, p.Enter(0, u.readCode(), p.Begin(0, rig.NewMac))) }
-		},
 		"password_and_code": func() func() {
 			p, u := newOwner()
 			proof := wire.Verification{PasswordAndCode: wire.NewSecret("secret" + u.readCode())}
@@ -83,32 +80,6 @@ func TestSignInsCostWhatTheEstimatesCount(t *testing.T) {
 			p = p.ProvedWithCode(u.readCode())
 			proof := wire.Verification{AppPassword: p.Add(0, wire.NewCredential{AppPassword: &wire.AppPassword{}}).Issued.Password}
 			return func() { expectOutcome(t, wire.Accepted, p.Verify(0, proof)) }
-		},
-		"trusted_browser": func() func() {
-			p, u := newOwner()
-			proof := wire.Verification{Browser: wire.NewSecret(rand.Text())}
-			signIn := p.Begin(0, wire.NewSignIn{Purpose: wire.PurposeBrowser})
-			first := wire.Verification{SignIn: signIn.ID, Code: wire.NewSecret(u.readCode())}
-			first.Trust = &wire.NewCredential{Browser: proof.Browser}
-			proof.BrowserToken = p.Verify(0, first).Issued.BrowserToken
-			return func() { expectOutcome(t, wire.Accepted, p.Verify(0, proof)) }
-		},
-		"push": func() func() {
-			p := s.tenant.Person()
-			phone := p.Device()
-			return func() {
-				signIn := p.Begin(0, rig.NewMac)
-				expectOutcome(t, wire.Accepted, p.Enter(0, phone.Allowed(0, signIn), signIn))
-			}
-		},
-		"sms": func() func() {
-			p := s.tenant.Person()
-			phone := p.Phone("+12025550123")
-			return func() {
-				signIn := p.Begin(0, rig.NewMac)
-				code, _ := p.Send(0, wire.CodeRequest{SignIn: signIn.ID, Phone: phone})
-				expectOutcome(t, wire.Accepted, p.Enter(0, code, signIn))
-			}
 		},
 	} {
 		t.Run(kind, func(t *testing.T) { s.expectCommands(t, swtpm.SignInCommands[kind], prepare) })
@@ -139,7 +110,7 @@ func TestLastOfManyAuthenticatorsIsAccepted(t *testing.T) {
 			for range count {
 				seeds = append(seeds, p.Import())
 			}
-			s.setSpeed(findSpeed(t, chip))
+			s.setSpeed(rig.FindSpeed(t, chip))
 
 			// Whichever end the node begins at, one of these is compared last.
 			for _, seed := range []string{seeds[0], seeds[count-1]} {
@@ -165,7 +136,7 @@ func TestBackupCodesAreMadeOnASlowTPM(t *testing.T) {
 	s := newSite(t)
 	frontend, p := s.newClient(s.tenant.Frontend, s.Chassis), s.tenant.Person()
 	p = p.Proved(p.Device())
-	s.setSpeed(findSpeed(t, "STMicro-slow"))
+	s.setSpeed(rig.FindSpeed(t, "STMicro-slow"))
 
 	rig.Eventually(t, func(context.Context) error {
 		answer, err := frontend.AddCredential(p.Context(), p.Account, wire.NewCredential{BackupCodes: true})

@@ -69,7 +69,7 @@ func TestLeaderIsReplacedDuringEachKindOfFlood(t *testing.T) {
 		t.Run(class, func(t *testing.T) {
 			s.setSpeed(swtpm.Speed{})
 			s.Heal(t)
-			s.setSpeed(findSpeed(t, "Nuvoton"))
+			s.setSpeed(rig.FindSpeed(t, "Nuvoton"))
 			defer f.start(t.Context())()
 			s.awaitRefusals(t, class)
 
@@ -85,7 +85,7 @@ func TestNodeJoinsDuringFloods(t *testing.T) {
 	alice, replaced := s.enrolUsers("user", 1, nil)[0], s.Chassis[2]
 	floods := s.listFloods()
 	rig.Check(t, replaced.PowerOff())
-	s.setSpeed(findSpeed(t, "Infineon"))
+	s.setSpeed(rig.FindSpeed(t, "Infineon"))
 	for _, class := range []string{"sign-in", "client-handshake", "stranger-handshake"} {
 		defer floods[class].start(t.Context())()
 	}

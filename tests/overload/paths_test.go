@@ -5,6 +5,8 @@ package overload
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"html"
@@ -192,6 +194,7 @@ url = "http://%[1]s"
 company = "ACME"
 help = "the help desk"
 secret_file = "secret"
+webhook_secret_file = %q
 %s
 [[oidc.clients]]
 id = "wiki"
@@ -202,10 +205,18 @@ redirect_uris = [%q]
 
 const redirectURI = "https://wiki.acme.example/back" // nothing is sent there
 
-// startPortal returns the path through a portal, and its URL. Only the step with the code is timed.
-func (s *site) startPortal(keyName string, nodes []*firmwaresim.Chassis, directory *rig.Directory) (_ *path, portal string) {
-	address := rig.FreeAddress(s.t)
-	s.startConnector("portal", keyName, nodes, fmt.Sprintf(portalSettings, address, directory.Table()+rig.OIDC(s.t), redirectURI))
+var webhookSecret = "whsec_" + base64.StdEncoding.EncodeToString([]byte(rand.Text()))
+
+// sendNoticesTo points the front-end's webhook at a portal, as `connect apply` does.
+func (s *site) sendNoticesTo(portal string) {
+	ctx, hook := rig.Deadline(s.t, rig.Patience), wire.Webhook{URL: portal + "/notices", Secret: wire.NewSecret(webhookSecret)}
+	rig.Check(s.t, s.Approved(ctx)(s.Operator.PutWebhook(ctx, s.tenant.Name, "frontend", hook)))
+}
+
+// startPortal returns the path through a portal, and its URL. tables has [ldap] and [smtp]. Only the step with the code is timed.
+func (s *site) startPortal(keyName string, nodes []*firmwaresim.Chassis, tables string) (_ *path, portal string) {
+	address, secretFile := rig.FreeAddress(s.t), rig.Write(s.t, s.t.TempDir()+"/webhook", webhookSecret)
+	s.startConnector("portal", keyName, nodes, fmt.Sprintf(portalSettings, address, secretFile, tables+rig.OIDC(s.t), redirectURI))
 	portal = "http://" + address
 	transport := s.newTransport(usersAddress)
 

@@ -12,7 +12,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,17 +24,18 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// site is three nodes with TPMs whose speed can change, and a tenant without a webhook for its front-end.
+// site is three nodes with TPMs whose speed can change, and a tenant whose front-end has no webhook yet.
 type site struct {
 	*rig.Rack
-	t      testing.TB
-	chips  []*rig.SlowTPM
-	tenant *rig.Tenant
+	t       testing.TB
+	chips   []*rig.SlowTPM
+	tenant  *rig.Tenant
+	borrows bool // its nodes would borrow /dev/tpm0
 }
 
 // newSite begins with TPMs that are as fast as swtpm.
 func newSite(t testing.TB) *site {
-	s := &site{t: t}
+	s := &site{t: t, borrows: rig.BorrowsDirectDevice(t, rig.Binary(t))}
 	s.Rack, s.chips = rig.CreateOnSlowTPMs(t, swtpm.Speed{})
 	s.Heal(t)
 	rig.Check(t, s.AllowGuesses())
@@ -46,18 +46,17 @@ func newSite(t testing.TB) *site {
 	return s
 }
 
-func findSpeed(t testing.TB, chip string) swtpm.Speed {
-	all := slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds)
-	at := slices.IndexFunc(all, func(s swtpm.Speed) bool { return s.Chip == chip })
-	if at < 0 {
-		t.Fatalf("there are no timings of %q", chip)
-	}
-	return all[at]
-}
-
+// setSpeed makes the chips as slow as they are for a node that can't borrow /dev/tpm0.
 func (s *site) setSpeed(speed swtpm.Speed) {
 	for _, chip := range s.chips {
 		chip.SetSpeed(speed)
+	}
+}
+
+// setUsualTiming makes the chips as slow as they are with the package's defaults.
+func (s *site) setUsualTiming(speed swtpm.Speed) {
+	for _, chip := range s.chips {
+		chip.SetTiming(swtpm.Timing{Speed: speed, IsManaged: true, Borrows: s.borrows})
 	}
 }
 

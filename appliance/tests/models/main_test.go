@@ -15,6 +15,7 @@
 // bystander_test.go asks the opposite: do uninvolved users still get in after routine events? A new safeguard needs a
 // row in its routineEvents or its lockoutExceptions. slow_parts_test.go does the same for parts that are slow or half work.
 // bystander_owners_test.go has the ways back for an owner without a working factor.
+// costs_test.go counts the commands that each kind of sign-in sends to the TPMs.
 //
 // A failure prints its history. To run one history alone, or many longer ones:
 //

@@ -45,6 +45,7 @@ type userPool struct {
 type poolUser struct {
 	login, number string
 	app           *site.App
+	backupCode    string // only a countedSite keeps one
 }
 
 // takeCode returns a code that hasn't been used. A node also takes that of the next period.
