@@ -232,3 +232,28 @@ func TestRestoreRestartsTheWaitOfAnAccountWithoutAFactor(t *testing.T) {
 		t.Errorf("the account can be removed from %v on, and it is %v", r.RetryAt, w.now)
 	}
 }
+
+// Each logged use has advanced a token by at most LookAhead+1, so skipping that many leaves no used code.
+func TestSkippedCodesCoverAnyNumberOfUsesBeforeARestore(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		d := newDisaster(rt)
+		backup, uses := d.state, rapid.IntRange(1, 2*GapCounters).Draw(rt, "uses")
+		for range uses {
+			d.verify("token", d.state.Find("token").Counter+otp.Step(rapid.IntRange(0, LookAhead).Draw(rt, "unused presses")))
+		}
+		lastUsed := d.state.Find("token").Watermark
+
+		d.state = backup.Enter(Epoch{Number: 2, Gap: d.now})
+		through := backup.Find("token").Counter + otp.Step(uses*(LookAhead+1)) - 1
+		d.want(Done, d.commandOf(func(c *Command) { c.SkipCodes = &SkipCodes{Credential: "token", Through: through} }))
+
+		next := d.state.Find("token").Counter
+		if next <= lastUsed || next < backup.Find("token").Counter+GapCounters {
+			rt.Fatalf("the token expects counter %d, and %d was used", next, lastUsed)
+		}
+		accepted := len(d.accepted)
+		if d.verify("token", next); len(d.accepted) == accepted {
+			rt.Fatal("the owner's next code is refused")
+		}
+	})
+}

@@ -74,14 +74,14 @@ func TestAuditorFollowsTheReplacementOfAllNodes(t *testing.T) {
 		// As with a quarter that is exported some days later, the change is after the range.
 		name := fmt.Sprint("q", i+1)
 		desk.expectAudit(fmt.Sprintf("export --client-config client.toml --from %d --to %d --out %s.tar %s", from, end-1, name, since), "exit 0")
-		desk.expectAudit(fmt.Sprintf("verify %s.tar --policy %s --follow %[1]s.policy %[3]s", name, policy, since),
+		desk.expectAudit(fmt.Sprintf("verify %s.tar --policy %s --follow %[1]s.policy %[3]s --to %d", name, policy, since, end-1),
 			fmt.Sprintf(`changes of nodes +2;.* %s +removed +alice bob .* %s +added +alice bob .*exit 0`, former, c.ID()))
 		policy, since, from = name+".policy", "--since "+name+".tar", end
 	}
 	rig.Shell(t, desk.dir, `diff <(grep -E '^(log|witness)' q3.policy | sort) <(tar xOf q3.tar policy | grep -E '^(log|witness)' | sort)`)
 	desk.expectAudit("verify q3.tar --policy first.policy", "no key of the policy has signed it.*exit 4")
 	desk.expectAudit("verify q1.tar --policy q3.policy --follow back.policy", "exit 4")
-	desk.expectAudit("report q2.tar q3.tar q1.tar --policy q3.policy --out newest.csv", "3 of the 3 exports.*exit 0")
+	desk.expectAudit(fmt.Sprint("report q2.tar q3.tar q1.tar --policy q3.policy --out newest.csv --to ", from-1), "3 of the 3 exports.*exit 0")
 	desk.expectAudit("report q3.tar q1.tar --policy first.policy --follow q3.policy --out gap.csv", "are missing.*exit 3")
 
 	desk.expectAudit("export --client-config client.toml --since q1.tar --out whole", "exit 0")
@@ -158,7 +158,8 @@ func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
 	rig.Write(t, filepath.Join(desk.dir, "all.txt"), provider.tokens.String())
 
 	desk.expectAudit(fmt.Sprint("export --client-config client.toml --out part.tar --from ", from), "exit 0")
-	desk.expectAudit("verify part.tar --policy first.policy --tokens honest.txt", "1000 of 1000 followed.*1000 of 1000 agree.*exit 0")
+	desk.expectAudit(fmt.Sprint("verify part.tar --policy first.policy --tokens honest.txt --from ", from),
+		"1000 of 1000 followed.*1000 of 1000 agree.*exit 0")
 	desk.expectAudit("export --client-config client.toml --out whole.tar", "exit 0")
 	desk.expectAudit("verify whole.tar --policy first.policy --tokens all.txt",
 		`wrong ID tokens: 1; the first is "never-logged" in line 1001: the log has no entry for it.*exit 4`)

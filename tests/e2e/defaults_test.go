@@ -97,7 +97,8 @@ func TestClientLiftsOnlyTheSuspensionsOfClients(t *testing.T) {
 		t.Errorf("lifting an operator's suspension: %v", err)
 	}
 
-	rig.Check(t, x.Rack.ApproveCommand(t, "account", "resume", ann.Account, "--propose", "--tenant", x.Name))
+	resumption := wire.Resets{Resume: true, Accounts: []wire.Reset{{Account: ann.Account}}}
+	rig.Check(t, x.Rack.Approved(t.Context())(x.Rack.Operator.ResetAccounts(operator, resumption)))
 	if since := ann.Read(0).SuspendedAt; !since.IsZero() {
 		t.Errorf("after the operators' approval, it is still suspended since %v", since)
 	}

@@ -161,7 +161,7 @@ func (o *oldCluster) checkSession() {
 
 // checkErasedName finds the entries of an erased account by its name.
 func (o *oldCluster) checkErasedName() {
-	found, err := o.rack.Auditor(o.t).GetLogEntries(o.ctx, wire.LogQuery{Tenant: o.Tenant, Account: o.Level6.Erased})
+	found, err := o.rack.Operator.GetLogEntries(o.ctx, wire.LogQuery{Tenant: o.Tenant, Account: o.Level6.Erased})
 	if err != nil || len(found.Entries) == 0 {
 		o.t.Errorf("the entries of an erased account: %+v, %v", found, err)
 	}

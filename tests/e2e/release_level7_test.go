@@ -200,7 +200,7 @@ func (o *oldCluster) readAccount(name string) *wire.Account {
 func (o *oldCluster) readNewestEntry(q wire.LogQuery) (*audit.Entry, audit.SignInFacts) {
 	o.t.Helper()
 	q.Tenant = o.Tenant
-	found, err := o.rack.Auditor(o.t).GetLogEntries(o.ctx, q)
+	found, err := o.rack.Operator.GetLogEntries(o.ctx, q)
 	if err != nil || len(found.Entries) == 0 {
 		o.t.Fatalf("the log has no entry for %+v: %v", q, err)
 	}

@@ -341,7 +341,7 @@ func (o *oldCluster) signature() wire.Verification {
 // checkExport verifies the old export offline, and that a new one continues it. The policy is the old one.
 func (o *oldCluster) checkExport() {
 	old, policy, next := o.file(exportFile), o.file(policyFile), filepath.Join(o.t.TempDir(), exportFile)
-	_, err := o.rack.Run(o.ctx, "", "audit", "verify", old, "--policy", policy)
+	_, err := o.rack.Run(o.ctx, "", "audit", "verify", old, "--policy", policy, "--max-age", "876000h")
 	rig.Check(o.t, err)
 	o.rack.Signed(o.t, 0, o.rack.Head(o.t))
 	_, err = o.rack.RunAs(o.ctx, o.rack.Rack.Operator(), "", "audit", "export", "--out", next, "--since", old)

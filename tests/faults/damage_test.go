@@ -189,7 +189,7 @@ func (n *crashedNode) start(t *testing.T) (complaint string) {
 			}
 		}
 		status := rig.Binary(t) + " cluster status --client-config " + n.rack.ClientConfig(t, n.rack.Rack.Operator(), "")
-		complaint = rig.Shell(t, "", status+" 2>&1 | grep critical:")
+		complaint = rig.Shell(t, "", "("+status+" 2>&1 || true) | grep critical:")
 		return nil
 	})
 	return complaint

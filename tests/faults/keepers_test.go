@@ -234,7 +234,7 @@ func (r keptRack) exportLostEntries() {
 	firstLost := r.Newest(r.t).First
 	for _, command := range []string{
 		fmt.Sprintf("audit export --db DATABASE --policy DIR/policy --last-tree 2027 --from %d --out DIR/lost", firstLost),
-		"audit verify DIR/lost --policy DIR/policy",
+		fmt.Sprint("audit verify DIR/lost --policy DIR/policy --max-age 876000h --from ", firstLost),
 	} {
 		printed, err := r.Run(r.t.Context(), "", r.split(command)...)
 		rig.Check(r.t, err)

@@ -142,7 +142,9 @@ func joined(t *testing.T, r *rig.Rack, before string, old audit.SignedHead, chec
 	_, err = r.RunAs(t.Context(), auditor, "", "audit", "export", "--out", out, "--since", checkpoint)
 	rig.Check(t, err)
 	report, err := r.Run(t.Context(), "", "audit", "verify", out, "--policy", both, "--since", checkpoint)
-	rig.Check(t, err)
+	if err == nil || !strings.Contains(err.Error(), "exit status 3") {
+		t.Errorf("verifying a log with lost entries: %v", err)
+	}
 	last := l.Trees[len(l.Trees)-2]
 	lost := fmt.Sprintf("%d entries or more after the end of tree %s", old.Size-last.Size, last.Name)
 	if last.Origin != old.Origin || old.Size-last.Size < 3 || !strings.Contains(report, lost) {

@@ -18,6 +18,7 @@ printf 'account\ndora\nerik\n' >staff.csv; echo dora >leavers.csv
 strongroom client admit --role helpdesk --tenant acme --name hal --out hal
 `)
 	run(codeblock.Text(t, "block:name-officers"))
+	run("strongroom policy set acme no_reset_wait=true\n") // this test has a real clock
 	const firstCode = "grep -oP 'secret=\\K\\w+' | oathtool --totp -b - | strongroom account verify dora --client-config web-1.toml\n"
 	enrol := func(token string) {
 		t.Helper()

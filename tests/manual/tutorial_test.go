@@ -104,7 +104,8 @@ func (c *company) fillInExample(t *testing.T) {
 		"[helpdesk]\n", fmt.Sprintf("[portal.on.'root@%s']\nlisten = %q\n[portal.on.'root@%s']\nlisten = %q\n[helpdesk]\nlisten = %q\n",
 			p1, c.backends[p1], p2, c.backends[p2], c.backends[inner]))
 	if !isInterop() {
-		c.editFile(t, "strongroom@acme.example", c.directory.BindDN, "\n[policy]", "folder = 'etc/strongroom'\n[policy]")
+		c.editFile(t, "strongroom@acme.example", c.directory.BindDN, "\n[policy]", "folder = 'etc/strongroom'\n[policy]",
+			"[portal.push]", "[portal.oidc]\ntoken_keys_file = 'portal-tokens.pem'\n[portal.push]") // these servers have no TPMs yet
 	}
 }
 

@@ -240,10 +240,10 @@ func tenant(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(os.WriteFile(filepath.Join(config, "client.toml"), []byte(text), 0o600))
 	}
 	as("operator")
-	ts.Check(ts.Exec("strongroom", "client", "admit", "--role", "auditor", "--name", name, "--names-of", name,
-		"--out", "auditor", "--yes"))
 	ts.Check(ts.Exec("strongroom", "client", "admit", "--role", "frontend", "--tenant", name, "--name", "web-1",
 		"--out", "web", "--new-tenant", "--yes"))
+	ts.Check(ts.Exec("strongroom", "client", "admit", "--role", "auditor", "--name", name, "--names-of", name,
+		"--out", "auditor", "--yes"))
 	as(args[0])
 }
 

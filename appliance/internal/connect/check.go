@@ -145,7 +145,6 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 	}
 	var errRole error
 	result.NotChecked, errRole = s.listUnchecked(ctx)
-	err = errors.Join(err, errRole)
 	errClosures := s.tryClosures(ctx, result)
 
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
@@ -159,9 +158,11 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 		err = s.tryAccess(ctx, result)
 	}
 	err = errors.Join(err, errClosures)
-	if s.requiredProbe != nil && !slices.Contains(result.NotChecked, theCluster) {
+	hasClusterAnswered := errRole != nil || !slices.Contains(result.NotChecked, theCluster)
+	if s.requiredProbe != nil && hasClusterAnswered {
 		err = cmp.Or(err, s.requiredProbe(ctx))
 	}
+	err = cmp.Or(err, errRole)
 	for _, probe := range s.advisoryProbes {
 		for _, failure := range probe(ctx) {
 			log.Warn(failure.Error())

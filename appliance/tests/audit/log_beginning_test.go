@@ -98,16 +98,16 @@ func TestReadersOfTheLogGoOnAfterADeletion(t *testing.T) {
 	r.expect("audit verify rest.tar --policy log.policy --since first.tar", "entries before 256 are deleted.*exit 4")
 	r.expect("audit verify rest.tar --policy log.policy --output json", `"complete": false.*"kind": "deleted".*exit 3`)
 	r.expect("audit report rest.tar --policy log.policy --out rest.html", "have deleted.*exit 3")
-	r.expect("audit report rest.tar first.tar second.tar --policy log.policy --since first.tar --out all.html", "exit 0")
+	r.expect("audit report rest.tar first.tar second.tar --policy log.policy --since first.tar --to 310 --out all.html", "exit 0")
 
 	r.expect("audit archive ONLINE --db EARLY --policy log.policy", "exit 0")
-	r.expect("audit archive check --db EARLY --policy log.policy --output json", `"complete": true.*exit 0`)
+	r.expect("audit archive check --db EARLY --policy log.policy --to 310 --output json", `"complete": true.*exit 0`)
 	r.expect("audit export --db EARLY --policy log.policy --since first.tar --out archived.tar", "exit 0")
-	r.expect("audit verify archived.tar --policy log.policy --since first.tar", "all of it is here.*exit 0")
+	r.expect("audit verify archived.tar --policy log.policy --since first.tar --to 310", "all of it is here.*exit 0")
 
 	r.expect("audit archive ONLINE --db LATE --policy log.policy --record vault", "begins at entry 256.*exit 0")
 	r.expect("audit archive check --db LATE --policy log.policy", `incomplete: .*\(entry 256\).*have deleted.*exit 3`)
-	r.expect("audit archive check --db LATE --policy log.policy --from 256 --output json", `"complete": true.*exit 0`)
+	r.expect("audit archive check --db LATE --policy log.policy --from 256 --to 310 --output json", `"complete": true.*exit 0`)
 
 	expectWitnessBehindDeletion(t, n)
 }

@@ -91,7 +91,10 @@ func liveThroughQuarter(t *testing.T) *quarter {
 
 func (q *quarter) report(wantCode int, export, names, out string) string {
 	q.t.Helper()
-	return q.run("", wantCode, "audit", "report", q.path(export), "--policy", q.path("log.policy"), "--names", q.path(names), "--out", q.path(out))
+	period := []string{"--from", q.date(0), "--to", q.begin.AddDate(0, 3, -1).Format(time.DateOnly)}
+	return q.run("", wantCode, append([]string{
+		"audit", "report", q.path(export), "--policy", q.path("log.policy"), "--names", q.path(names), "--out", q.path(out),
+	}, period...)...)
 }
 
 func (q *quarter) read(name string) string {
@@ -327,7 +330,8 @@ func (q *quarter) checkErasure() {
 	}
 
 	q.run("jo", 0, "audit", "export", "--out", q.path("whole.tar"), "--names", q.path("whole.names"))
-	q.report(0, "whole.tar", "whole.names", "whole.html")
+	q.run("", 3, "audit", "report", q.path("whole.tar"), "--policy", q.path("log.policy"), "--names", q.path("whole.names"),
+		"--out", q.path("whole.html")) // by the real clock, its end is in the future
 	proposals, err := q.openSession("olga").GetProposals(q.t.Context())
 	rig.Check(q.t, err)
 	for what, text := range map[string]string{

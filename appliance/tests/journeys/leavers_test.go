@@ -52,6 +52,7 @@ func (e *employee) prepareWaysIn(lemonLDAP func(name, code string) bool) waysIn 
 	s := e.site
 	issuedCode := s.NewBrowser().OpenPrompt(e.login).EnterCode(e.app.NextCode()).ReadRedirect().Get("code")
 	openStep, openPrompt := s.NewBrowser().EnterPassword(e.login), s.NewBrowser().OpenPrompt(e.login)
+	forShell := e.session.ChangeAccount(site.Fields{"do": "add-app-password", "name": "SSH"}).ReadAppPassword()
 	openChallenge, id := s.BeginVPN(e.login), strings.ToUpper(s.Directory.ID(e.login))
 	answer := func(step *site.Page, with func(*site.Page) *site.Page) *site.Page {
 		if step.Name() != "step" {
@@ -92,7 +93,7 @@ func (e *employee) prepareWaysIn(lemonLDAP func(name, code string) bool) waysIn 
 		"PAM, backup code": func() bool {
 			return s.AskPAM(s.LDAPTable(), e.login, e.takeBackupCode()) == "accepted"
 		},
-		"PAM, app secret": func() bool { return s.AskPAM(s.LDAPTable(), e.login, e.appPassword) == "accepted" },
+		"PAM, app secret": func() bool { return s.AskPAM(s.LDAPTable(), e.login, forShell) == "accepted" },
 	}
 }
 

@@ -224,9 +224,13 @@ func disableAndChangePassword(b *breakIn) {
 	b.Directory.Disable(b.login) // slapd lifts its lock with a new password
 }
 
-func lookUpAtDesk(b *breakIn)   { b.desk.SignIn("bob").Get("/person?account=" + b.login) }
-func liftSuspension(b *breakIn) { b.ResumeAccount(b.login) }
-func enableUser(b *breakIn)     { b.Directory.Enable(b.login) }
+func lookUpAtDesk(b *breakIn) { b.desk.SignIn("bob").Get("/person?account=" + b.login) }
+func enableUser(b *breakIn)   { b.Directory.Enable(b.login) }
+
+// liftSuspension asks the officers, because no client can lift a suspension by the help desk.
+func liftSuspension(b *breakIn) {
+	b.SignAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: b.login}}, Resume: true})
+}
 
 func removeUnknownFactors(b *breakIn) {
 	owner := b.signInAsOwner()

@@ -2,7 +2,9 @@ package site
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,12 +17,14 @@ import (
 type ExportedLog struct {
 	t    testing.TB
 	Path string
+
+	period []string // the flags --from and --to
 }
 
 // ExportLog runs `audit export` with these flags.
 func (s *Site) ExportLog(flags ...string) ExportedLog {
 	s.T.Helper()
-	x, key := ExportedLog{s.T, filepath.Join(s.T.TempDir(), "export")}, string(s.Node.IssueCredentials("auditor/tokens"))
+	x, key := ExportedLog{s.T, filepath.Join(s.T.TempDir(), "export"), slices.Clone(flags)}, string(s.Node.IssueCredentials("auditor/tokens"))
 	flags = append(flags, "--out", x.Path, "--nodes", s.Node.Address, "--credentials", key, "--timeout", rig.Patience.String())
 	if _, errs, code := x.RunAudit("export", flags...); code != 0 {
 		s.T.Fatalf("the export ends with %d: %s", code, errs)
@@ -39,6 +43,10 @@ func (x ExportedLog) RunAudit(command string, args ...string) (stdout, stderr st
 func (x ExportedLog) CheckTokens(tokens ...string) (_ *export.TokenReport, exitCode int) {
 	x.t.Helper()
 	args := []string{x.Path, "--policy", filepath.Join(x.Path, "policy"), "--output", "json"}
+	args = append(args, x.period...)
+	if !slices.Contains(x.period, "--to") { // the site's clock may be ahead, so the export wouldn't count as recent
+		args = append(args, "--to", x.readLastIndex())
+	}
 	if len(tokens) > 0 {
 		args = append(args, "--tokens", rig.Write(x.t, filepath.Join(x.t.TempDir(), "kept"), strings.Join(tokens, "\n")))
 	}
@@ -77,4 +85,14 @@ func (s *Site) CheckTokensHaveProofs() {
 	if r, code := s.ExportLog().CheckTokens(); code != 0 || r.Followed != r.Issued {
 		s.T.Errorf("the verifier ends with %d, and can't follow each token to its proof: %+v", code, r.Findings)
 	}
+}
+
+func (x ExportedLog) readLastIndex() string {
+	opened, err := export.Open(x.Path)
+	rig.Check(x.t, err)
+	defer opened.Close()
+
+	manifest, err := opened.Manifest()
+	rig.Check(x.t, err)
+	return fmt.Sprint(manifest.To - 1)
 }
