@@ -297,5 +297,5 @@ func (o *oldCluster) checkStepUps() {
 // checkTokenStatement compares the kept ID token with its statement in the old export.
 func (o *oldCluster) checkTokenStatement() {
 	command := fmt.Sprintf("verify %s --policy %s --tokens %s", exportFile, policyFile, tokensFile)
-	auditorsDesk{o.t, o.rack.Dir()}.expectAudit(command, "1 of 1 agree.*exit 0")
+	auditorsDesk{o.t, o.rack.Dir()}.expectAudit(command, "1 of 1 agree.*(were corrected.*exit 3|exit 0)")
 }

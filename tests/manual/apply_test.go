@@ -38,9 +38,9 @@ func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 			code     int
 			want     string
 		}{
-			{"browser_days", "browser_dys", 78, "line 8: policy: browser_dys: no such key; did you mean browser_days?"},
-			{"password_and_code", "password_and_cod", 78, "line 56: clients, number 1: accepts"},
-			{"cn=Desk", "cn=Dsek", 78, "line 71: staff_group: the directory has no"},
+			{"browser_days", "browser_dys", 78, "line 7: policy: browser_dys: no such key; did you mean browser_days?"},
+			{"password_and_code", "password_and_cod", 78, "line 55: clients, number 1: accepts"},
+			{"cn=Desk", "cn=Dsek", 78, "line 70: staff_group: the directory has no"},
 			{c.directory.LDAPS, "ldaps://" + rig.FreeAddress(t), 1, "Check the host and the port in ldap.urls"},
 		} {
 			undo := c.editFile(t, mistake.old, mistake.new)
@@ -182,7 +182,7 @@ groups = ["Interns"]
 applications = ["vpn"]
 deny = true
 `, time.Now().AddDate(0, 0, 30).Format(time.DateOnly)))
-	c.run(t, apply, 78, "line 12: groups: Interns: the directory has no group")
+	c.run(t, apply, 78, "line 11: groups: Interns: the directory has no group")
 	c.directory.AddGroup("Interns", "ida")
 	c.approve(t, c.run(t, apply+" --open enrol_until", 0, fmt.Sprintf("0 accounts -> %d accounts", c.staff-1-len(officers)), "rule_clients"))
 	c.run(t, apply, 0, "enrol_group: none ->")
@@ -221,6 +221,7 @@ func (c *company) checkRenamedGateway(t *testing.T) {
 // checkKeysInTPMs moves the key for ID tokens from the file into modules, unless the servers' own TPMs have had it from the start.
 func (c *company) checkKeysInTPMs(t *testing.T) {
 	if !c.servers.isReal {
+		c.editFile(t, keysInAFile, "")
 		for _, host := range []string{p1, p2} {
 			table := "[portal.on.'root@" + host + "']\n"
 			c.editFile(t, table, fmt.Sprintf("%soidc.module = { kind = 'tpm', path = %q }\n", table, c.servers.tpms[host]))

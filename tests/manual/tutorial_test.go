@@ -105,7 +105,7 @@ func (c *company) fillInExample(t *testing.T) {
 			p1, c.backends[p1], p2, c.backends[p2], c.backends[inner]))
 	if !isInterop() {
 		c.editFile(t, "strongroom@acme.example", c.directory.BindDN, "\n[policy]", "folder = 'etc/strongroom'\n[policy]",
-			"[portal.push]", "[portal.oidc]\ntoken_keys_file = 'portal-tokens.pem'\n[portal.push]") // these servers have no TPMs yet
+			"\n[portal.push]", keysInAFile+"\n[portal.push]")
 	}
 }
 
@@ -198,3 +198,6 @@ func (c *company) awaitInvitations(t *testing.T) {
 		isInvited[m.Recipients[0]] = true
 	}
 }
+
+// keysInAFile is for portals that have no TPMs yet. It takes the place of an empty line.
+const keysInAFile = "oidc.token_keys_file = 'portal-tokens.pem'"

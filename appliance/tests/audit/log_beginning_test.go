@@ -106,7 +106,7 @@ func TestReadersOfTheLogGoOnAfterADeletion(t *testing.T) {
 	r.expect("audit verify archived.tar --policy log.policy --since first.tar --to 310", "all of it is here.*exit 0")
 
 	r.expect("audit archive ONLINE --db LATE --policy log.policy --record vault", "begins at entry 256.*exit 0")
-	r.expect("audit archive check --db LATE --policy log.policy", `incomplete: .*\(entry 256\).*have deleted.*exit 3`)
+	r.expect("audit archive check --db LATE --policy log.policy", `incomplete. .*\(entry 256\).*have deleted.*exit 3`)
 	r.expect("audit archive check --db LATE --policy log.policy --from 256 --to 310 --output json", `"complete": true.*exit 0`)
 
 	expectWitnessBehindDeletion(t, n)
