@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/hsm/hsmtest/softhsm"
 	"strongroom.internal/tests/rig"
 )
@@ -115,8 +116,11 @@ func TestLeakySafeOrNodeIsRefusedByEachWayToCreate(t *testing.T) {
 	}
 
 	n1.env = []string{"STRONGROOM_PROFILE=unclear"}
-	checked := n1.run(passphrase+"\n", "module", "check", "--safe", safe).succeeds()
-	wantMatch(t, checked, `(?s)the safe has mechanisms that could not be checked.*0x80001234.*runs_a_cluster +unknown`)
+	check := n1.run(passphrase+"\n", "module", "check", "--safe", safe)
+	if code := check.exitCode(); code != exit.NotChecked {
+		t.Errorf("the check has ended with %d", code)
+	}
+	wantMatch(t, check.said(), `(?s)the safe has mechanisms that could not be checked.*0x80001234.*runs_a_cluster +unknown`)
 
 	n1.env, x.alice.env = []string{leakyProfile}, []string{leakyProfile}
 	startInit().fails("no cluster was created.* the safe .*second-key")

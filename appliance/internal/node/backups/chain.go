@@ -144,6 +144,8 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 			return nil, fmt.Errorf("after %s, give only the name of one backup in it", named[0])
 		}
 		all = all[:last+1]
+	} else {
+		all = moveLatestStateLast(all)
 	}
 
 	series := newestSeriesIndexes(all)

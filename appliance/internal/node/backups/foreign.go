@@ -109,8 +109,8 @@ func checkOneHistory(c *Chain, all []storedBackup) error {
 	if len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the newest backup, %q, lacks changes that older files have: %s. Unless they were made at the "+
-		"same time, the nodes' disks were rolled back, or a rival copy of the cluster wrote here. "+
+	return fmt.Errorf("the newest backup, %q, lacks changes that older files have: %s. "+
+		"The nodes' disks were rolled back, or a rival copy of the cluster wrote here. "+
 		`See "After a snapshot rollback" in backup.md`,
 		c.Paths[len(c.Paths)-1], joinNames(others))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/cluster/backup"
@@ -104,6 +105,29 @@ func TestRestoreAsksWhichOfTwoHistories(t *testing.T) {
 		rig.Check(t, err)
 		if err := chosen.CheckHistoryIsChosen(); err != nil || chosen.Newest().Size != size {
 			t.Errorf("naming the backup of day %d gives one of %d entries: %v", day, chosen.Newest().Size, err)
+		}
+	}
+}
+
+func TestRestoreTakesTheLatestOfBackupsThatNodesHaveMadeTogether(t *testing.T) {
+	made := time.Date(2028, 2, 9, 4, 1, 56, 0, time.UTC)
+	first := storedBackup{scheduledName{made: made, maker: "n1"}.String(), backup.About{Made: made, Entry: 540, Size: 267}}
+
+	for name, c := range map[string]struct {
+		maker      string
+		later      time.Duration
+		isTogether bool
+	}{
+		"another node that has waited": {"n2", 15 * time.Second, true},
+		"the same node":                {"n1", 15 * time.Second, false},
+		"another node, an hour later":  {"n2", time.Hour, false},
+	} {
+		about := backup.About{Made: made.Add(c.later), Entry: 536, Size: 265}
+		all := moveLatestStateLast([]storedBackup{first, {scheduledName{made: about.Made, maker: c.maker}.String(), about}})
+
+		err := checkOneHistory(&Chain{Paths: []string{all[1].name}, about: []backup.About{all[1].About}}, all)
+		if (all[1].name == first.name) != c.isTogether || (err == nil) != c.isTogether {
+			t.Errorf("%s: the newest is %s: %v", name, all[1].name, err)
 		}
 	}
 }

@@ -41,8 +41,13 @@ func (n scheduledName) partName() string { return "." + n.maker + ".part" }
 
 // hasSameMaker reports whether another name is that of a backup by the same node.
 func (n scheduledName) hasSameMaker(other string) bool {
-	_, rest, _ := strings.Cut(strings.TrimPrefix(other, backupPrefix), "-")
-	return isScheduledName(other) && rest == n.maker+backupSuffix
+	return isScheduledName(other) && readMaker(other) == n.maker
+}
+
+// readMaker returns the id of the node in a scheduled backup's name.
+func readMaker(name string) string {
+	_, rest, _ := strings.Cut(strings.TrimPrefix(name, backupPrefix), "-")
+	return strings.TrimSuffix(rest, backupSuffix)
 }
 
 type storedBackup struct {
@@ -142,6 +147,24 @@ func listBackupsForRestore(ctx context.Context, in store, cluster string) (_ []s
 			"earlier backup, copy the files up to that one into a folder, and name the folder", last.err)
 	}
 	return all, damaged, nil
+}
+
+// simultaneousWithin is how far apart the dates of backups can be that nodes have begun together. A backup is dated when
+// its state has been signed, and one node can wait longer for that than the others.
+const simultaneousWithin = time.Minute
+
+// moveLatestStateLast makes the backup with the latest state the newest one, among those that different nodes have
+// made together with the last file. Otherwise, they would look like the history before a rollback.
+func moveLatestStateLast(all []storedBackup) []storedBackup {
+	last, latest := all[len(all)-1], len(all)-1
+	for i, b := range all {
+		isOfSameLog := b.Cluster == last.Cluster && b.Epoch == last.Epoch && !b.hasOtherRoot(last.About)
+		isSimultaneous := last.Made.Sub(b.Made).Abs() < simultaneousWithin && readMaker(b.name) != readMaker(last.name)
+		if isOfSameLog && isSimultaneous && b.Entry > all[latest].Entry {
+			latest = i
+		}
+	}
+	return slices.Concat(all[:latest], all[latest+1:], all[latest:latest+1])
 }
 
 // newestSeriesIndexes returns the indexes of the newest backup and of the earlier ones that have the older part of its log.
