@@ -103,6 +103,12 @@ func IsStepUpSetting(name string) bool { return server.IsStepUpSetting(name) }
 // CheckStepUpSetting refuses the attempt to turn a safeguard of step-ups off. It takes any setting of a policy.
 func CheckStepUpSetting(name string, isOff bool) error { return server.CheckStepUpSetting(name, isOff) }
 
+// FindRuleExemption names those of some clients that may skip a rule of a tenant. It takes SPIFFE IDs, and returns nil
+// if there is no such client.
+func FindRuleExemption(tenant string, policy account.AccessPolicy, clients []string, level uint32) *wire.RuleExemption {
+	return server.FindRuleExemption(tenant, policy, clients, level)
+}
+
 // CheckPolicySize returns an error if a policy doesn't fit into a request.
 func CheckPolicySize(w *wire.Policy) error { return server.CheckPolicySize(w) }
 

@@ -28,6 +28,7 @@ var fileOpeners = map[string]struct {
 	"api/client/renewal.go":                                 {1, ownFile},
 	"api/client/textfile.go":                                {1, isReader},
 	"appliance/internal/node/place/place.go":                {1, notText},
+	"appliance/internal/connect/pamcheck/machine.go":        {1, "it has to see the bytes that PAM and sshd see"},
 	"appliance/internal/connect/siem/forwarder.go":          {1, ownFile},
 	"appliance/internal/connect/siem/sink.go":               {1, ownFile},
 	"appliance/internal/auditreport/names.go":               {1, "a names file is too large to read at once; it is decoded as a stream"},

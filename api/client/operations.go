@@ -208,6 +208,12 @@ func (c *Client) PutProtection(ctx context.Context, account string, r wire.Prote
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/protection", r, account)
 }
 
+// ImportPhones imports verified phones. For a move from another system: the phones get codes without a confirmation.
+// The policy needs allow_two_step_import. An account that has a factor also needs Step-Up.
+func (c *Client) ImportPhones(ctx context.Context, account string, r wire.PhoneImport) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/phone-imports", r, account)
+}
+
 // ChangePassword reports a password change. App passwords, open sign-ins, permits and all proofs are revoked: each
 // credential gets a new generation. If Step-Up has a permit, the answer has the next one, so that this user stays
 // signed in. A missing account is created. If password_watch says that the account is at risk, trusted browsers and a

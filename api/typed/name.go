@@ -2,6 +2,7 @@ package typed
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -28,3 +29,33 @@ func CheckDomains(domains []string) error {
 	}
 	return nil
 }
+
+// NameRules say how the name that a connector is given becomes that of an account.
+type NameRules struct {
+	// StripDomains are removed from names, as DOMAIN\name and as name@domain, in any case.
+	StripDomains []string
+	// LowerCase puts names into lower case.
+	LowerCase bool
+}
+
+// CheckDomains refuses domains that would be read otherwise than their author means.
+func (r NameRules) CheckDomains() error {
+	if err := CheckDomains(r.StripDomains); err != nil {
+		return fmt.Errorf("strip_domains: %w", err)
+	}
+	return nil
+}
+
+// StripDomain removes one of the domains from a name.
+func (r NameRules) StripDomain(name string) string { return StripDomain(name, r.StripDomains) }
+
+// FoldCase applies LowerCase.
+func (r NameRules) FoldCase(name string) string {
+	if r.LowerCase {
+		return strings.ToLower(name)
+	}
+	return name
+}
+
+// AccountOf returns the account of a name that no directory is asked about.
+func (r NameRules) AccountOf(name string) string { return r.FoldCase(r.StripDomain(name)) }

@@ -55,7 +55,7 @@ type AccessRules struct {
 	RuleClients       []string          `json:"rule_clients,omitzero"`
 	EnrolUntil        time.Time         `json:"enrol_until,omitzero"`
 	EnrolApplications []string          `json:"enrol_applications,omitzero"`
-	// The client that asks is in rule_clients.
+	// The client that asks isn't exempt from any rule.
 	BindsCaller bool `json:"binds_caller,omitzero"`
 }
 
@@ -80,4 +80,12 @@ type WaiverRequest struct {
 	Person string `json:"person" minLength:"1" maxLength:"64"`
 	// With one use, of the kind prompt. It gives a token only to the application.
 	Session *NewSession `json:"session,omitzero"`
+}
+
+// RuleExemption names the clients of a tenant that may skip its access rules.
+type RuleExemption struct {
+	Tenant  string   `json:"tenant" example:"acme"`
+	Clients []string `json:"clients"`
+	// The rules without applications. PAM, privacyIDEA and LemonLDAP skip only these.
+	GeneralRules []string `json:"general_rules,omitzero"`
 }

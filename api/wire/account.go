@@ -150,6 +150,13 @@ type Protection struct {
 	KeysOnly bool `json:"keys_only,omitzero"`
 }
 
+// PhoneImport has the phones of one account that another system has verified.
+type PhoneImport struct {
+	// Each has phone.number, and may have a name. The first gets the codes.
+	// Absent: the phones of an imported two-step verification become ordinary ones, and its recovery key is removed.
+	Phones []NewCredential `json:"phones,omitzero" maxItems:"5"`
+}
+
 // ProtectionChange turns protection on or off.
 type ProtectionChange struct {
 	// two_factor: on. two_step: the older scheme, only for accounts that can't have two factors. off: both off.

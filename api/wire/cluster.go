@@ -34,6 +34,8 @@ type Cluster struct {
 	LoneOfficers []string `json:"lone_officers,omitzero"`
 	// The officers whose entries name no account, as TENANT/NAME. They can approve for an account of their own that has another name.
 	OfficersWithoutAccount []string `json:"officers_without_account,omitzero"`
+	// The tenants that have access rules, and clients that are exempt from them.
+	RuleExemptions []RuleExemption `json:"rule_exemptions,omitzero"`
 	// How often the operators have changed.
 	Roster      uint32      `json:"roster,omitzero"`
 	WrappingKey WrappingKey `json:"wrapping_key"`

@@ -51,7 +51,7 @@ type Policy struct {
 	AllowReveal bool `json:"allow_reveal,omitzero"`
 	// App passwords can be created and used.
 	AllowAppPasswords bool `json:"allow_app_passwords,omitzero"`
-	// Two-step verification can be taken over from another system.
+	// Phone numbers can be taken over from another system, as ordinary phones or for two-step verification.
 	AllowTwoStepImport bool `json:"allow_two_step_import,omitzero"`
 	// Recoveries can be started and completed.
 	AllowRecovery bool `json:"allow_recovery,omitzero"`
@@ -173,8 +173,10 @@ type Policy struct {
 	GroupsMayBeEmpty []string `json:"groups_may_be_empty,omitzero" maxItems:"200"`
 	// Access rules for the portal and the connectors. The first that matches decides.
 	Rules []Rule `json:"rules,omitzero" maxItems:"100"`
-	// The names of the clients whose sign-ins are rejected if they ignore the rules.
-	// PAM, privacyIDEA and LemonLDAP obey all rules if they are listed, and otherwise those that name their service.
+	// The names of the clients that may skip rules. PAM, privacyIDEA and LemonLDAP then apply only those that name their
+	// service. Any other client's sign-ins are rejected if it ignores the rules. Absent: the list stays as it is.
+	RuleExemptions []string `json:"rule_exemptions,omitzero" maxItems:"4000"`
+	// The names of the clients that are known to apply the rules, and are never exempt. connect apply lists its own.
 	RuleClients []string `json:"rule_clients,omitzero" maxItems:"32"`
 	// Until then, enrol_accounts sign in to enrol_applications with their password alone. At most 90 days ahead. It needs
 	// managed and fold_names.

@@ -27,7 +27,7 @@
 struct options {
 	const char *config, *program, *accepts;
 	const char *split; // the number of digits; NULL without the option
-	int debug, try_first_pass, use_first_pass;
+	int debug, try_first_pass, use_first_pass, code_alone;
 };
 
 enum verdict { BROKEN, UNAVAILABLE, REFUSED, ACCEPTED, SPLIT, AGAIN, BUSY, UNKNOWN };
@@ -43,6 +43,7 @@ struct attempt {
 	char *answer;     // of the person; forget frees it
 	size_t password;  // after SPLIT: its length in the text
 	char sign_in[65]; // after AGAIN: the id of the sign-in for which the person wants a text message
+	int withheld;     // tell has passed nothing on, and has logged why
 };
 
 static const char *item(pam_handle_t *pam, int type) {
@@ -66,10 +67,11 @@ static int read_options(pam_handle_t *pam, int argc, const char **argv, struct o
 		else if (strcmp(a, "debug") == 0) o->debug = 1;
 		else if (strcmp(a, "try_first_pass") == 0) o->try_first_pass = 1;
 		else if (strcmp(a, "use_first_pass") == 0) o->use_first_pass = 1;
+		else if (strcmp(a, "code_alone") == 0) o->code_alone = 1;
 		else if (strcmp(a, "no_warn") == 0 || strcmp(a, "expose_account") == 0) continue; // customary for all modules; nothing to do here
 		else {
 			pam_syslog(pam, LOG_ERR, "%s: the options are config=/PATH, program=/PATH, accepts=LIST, split[=6|7|8], debug, "
-			                         "try_first_pass and use_first_pass", a);
+			                         "try_first_pass, use_first_pass and code_alone", a);
 			return 0;
 		}
 	}
@@ -100,13 +102,36 @@ static _Noreturn void run(const char *const arguments[], int socket) {
 	_exit(127);
 }
 
+// is_sshd_dummy reports whether a text is the filler that sshd passes on for a user whom it refuses anyway.
+static int is_sshd_dummy(const char *text) {
+	static const char filler[] = "\b\n\r\177INCORRECT";
+	for (size_t i = 0; text[i] != 0; i++) {
+		if (text[i] != filler[i % (sizeof filler - 1)]) return 0;
+	}
+	return strlen(text) > 1;
+}
+
+// find_fault says why a text can't be judged; NULL if it can.
+static const char *find_fault(const char *text) {
+	if (text == NULL) return "the prompt was cancelled, or the program that signs in can't answer it";
+	if (is_sshd_dummy(text)) {
+		return "sshd refuses this user, whatever they type: see PermitRootLogin for root, and otherwise AllowUsers, "
+		       "AllowGroups and whether the user exists";
+	}
+	if (strlen(text) > MAX_TEXT || strchr(text, '\n') != NULL) return "the text has a line break, or is longer than 1,024 bytes";
+	return NULL;
+}
+
 // tell passes the text on, and asks for it if there is none. It is false if nothing was sent: a part of a text is never judged.
 static int tell(pam_handle_t *pam, int socket, struct attempt *a) {
 	if (a->text == NULL && pam_prompt(pam, PAM_PROMPT_ECHO_OFF, &a->answer, "%s", a->prompt) == PAM_SUCCESS) a->text = a->answer;
-	int told = a->text != NULL && strlen(a->text) <= MAX_TEXT && strchr(a->text, '\n') == NULL;
-	if (told) send(socket, a->text, strlen(a->text), MSG_NOSIGNAL);
+
+	const char *fault = find_fault(a->text);
+	a->withheld = fault != NULL;
+	if (a->withheld) pam_syslog(pam, LOG_NOTICE, "%s", fault);
+	else send(socket, a->text, strlen(a->text), MSG_NOSIGNAL);
 	shutdown(socket, SHUT_WR);
-	return told;
+	return !a->withheld;
 }
 
 // converse reads the lines of the program until it ends. Only the first one can be the question, and only the second one
@@ -164,6 +189,7 @@ static enum verdict judge(pam_handle_t *pam, const struct options *o, const char
 		fclose(lines);
 	}
 	while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) continue;
+	if (a->withheld) verdict = REFUSED; // also if a hang-up has ended the program before it could say so
 	if (o->debug) pam_syslog(pam, LOG_DEBUG, "%s %s, with the text from %s: %s", a->flag, a->value, source, verdict_names[verdict]);
 	return verdict;
 }
@@ -206,11 +232,28 @@ static const char *prompt(const struct options *o) {
 	return strstr(o->accepts, "app_password") != NULL ? "Code or app password: " : "Verification code: ";
 }
 
+// needs_password reports whether the module runs under sshd, and no method such as a key has succeeded there. sshd offers
+// each method by itself unless it is told otherwise, so a code alone would get the user in.
+static int needs_password(pam_handle_t *pam, const struct options *o) {
+	const int is_sshd = strcmp(item(pam, PAM_SERVICE), "sshd") == 0 || strcmp(item(pam, PAM_TTY), "ssh") == 0;
+	const char *methods = pam_getenv(pam, "SSH_AUTH_INFO_0");
+	const int has_method = methods != NULL && *methods != 0;
+	return is_sshd && !has_method && !o->code_alone && o->split == NULL;
+}
+
 int pam_sm_authenticate(pam_handle_t *pam, int flags, int argc, const char **argv) {
 	struct options o = {.config = "/etc/strongroom/pam.toml", .program = "/usr/bin/strongroom", .accepts = "challenge"};
 	const char *user = NULL;
 	if (!read_options(pam, argc, argv, &o)) return PAM_SERVICE_ERR;
 	if (pam_get_user(pam, &user, NULL) != PAM_SUCCESS || user == NULL || *user == 0) return PAM_USER_UNKNOWN;
+
+	// With use_first_pass, the text of the earlier module is the code, so it is no password.
+	const int lacks_method = needs_password(pam, &o);
+	if (lacks_method && (*item(pam, PAM_AUTHTOK) == 0 || o.use_first_pass)) {
+		pam_syslog(pam, LOG_NOTICE, "asking for no code, because sshd has checked neither a key nor a password yet");
+		return PAM_CRED_INSUFFICIENT;
+	}
+
 	const struct attempt asking = {o.split != NULL ? "--split" : "--accepts", o.split != NULL ? o.split : o.accepts, prompt(&o)};
 	struct attempt a = asking;
 	const int after_split = o.split == NULL && strcmp(o.accepts, "password_and_code") == 0;
@@ -220,7 +263,7 @@ int pam_sm_authenticate(pam_handle_t *pam, int flags, int argc, const char **arg
 			                         "checks the password. See \"Password and code in one field\" in pam.md");
 			return PAM_SERVICE_ERR;
 		}
-	} else if ((o.try_first_pass || o.use_first_pass) && *item(pam, PAM_AUTHTOK) != 0) {
+	} else if ((o.try_first_pass || o.use_first_pass) && !lacks_method && *item(pam, PAM_AUTHTOK) != 0) {
 		a.text = item(pam, PAM_AUTHTOK);
 	}
 	// The text is typed already, so it is too late to tell devices or to send a message.

@@ -78,7 +78,9 @@ func (x *deed) pendingThen() []string {
 
 	then := copyWithout(x.book.pending, func(id string) bool {
 		isConfirmed := x.c.VerifyPhone != nil && x.accepted() && x.c.VerifyPhone.Phone == id
-		return isConfirmed || x.removedPhone() == id || x.endsDependentEnrolment(id)
+		pending := x.before.Phone(id)
+		isImported := pending != nil && slices.Contains(slices.Collect(maps.Values(x.listImportedPhones())), pending.Number)
+		return isConfirmed || isImported || x.removedPhone() == id || x.endsDependentEnrolment(id)
 	})
 	if x.c.AddPhone != nil && x.done() {
 		then = append(then, x.c.AddPhone.Phone.ID)

@@ -14,6 +14,13 @@ var stepKinds = map[string]func(*hand) *Command{
 		h.c.EnrolTwoStep = q
 		return h.c
 	},
+	"ImportPhones": func(h *hand) *Command {
+		h.c.ImportPhones = &ImportPhones{SignIn: h.signInID()}
+		if h.s.Enrolment.Mode != TwoStep || h.in(4) {
+			h.c.ImportPhones.Phones = []Phone{{ID: h.id("p"), Number: h.one("+14155550120", "+14155550123")}}
+		}
+		return h.c
+	},
 	"SendTwoStep": func(h *hand) *Command {
 		h.c.SendTwoStep = &SendTwoStep{Voice: h.in(3)}
 		if list := h.s.TwoStep.Phones; len(list) > 0 && h.in(2) {

@@ -198,6 +198,12 @@ func (b *book) note(x *deed) {
 	switch {
 	case c.VerifyPhone != nil && x.accepted():
 		b.phones[c.VerifyPhone.Phone] = s.Phone(c.VerifyPhone.Phone).Number
+	case c.ImportPhones != nil:
+		for id, number := range x.listImportedPhones() {
+			if s.Phone(id) != nil { // otherwise, the account had the number already
+				b.phones[id] = number
+			}
+		}
 	case c.SealPhones != nil && x.done():
 		for id, number := range b.phones {
 			if !isSealed(number) {

@@ -154,7 +154,9 @@ func (x transition) spares(y *SignIn) bool {
 func (x *deed) revivesProof() string { return x.house.proofs.check(x.policy, x.transition) }
 
 // isExpiredSeed says that a seed was shown 30 days ago, and never used.
-func (x *deed) isExpiredSeed(id string) bool {
+func (x *deed) isExpiredSeed(id string) bool { return x.isExpiredSeedAt(id, x.at) }
+
+func (x *deed) isExpiredSeedAt(id string, at Time) bool {
 	if !x.book.unused[id] {
 		return false
 	}
@@ -163,7 +165,7 @@ func (x *deed) isExpiredSeed(id string) bool {
 	if x.book.dependants[id] != "" {
 		life = hour
 	}
-	return x.at >= x.before.Find(id).Added+life
+	return at >= x.before.Find(id).Added+life
 }
 
 // expiredSeeds are the unused seeds that must be gone after the deed, if it has an entry that can record that.
@@ -171,7 +173,10 @@ func (x *deed) expiredSeeds() []string {
 	if x.d.Next == nil || x.d.Entry == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.book.unused)), func(id string) bool { return !x.isExpiredSeed(id) })
+
+	// A refusal for a lock doesn't advance the state's time.
+	isValid := func(id string) bool { return !x.isExpiredSeedAt(id, x.d.Next.Time) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.book.unused)), isValid)
 }
 
 func (x *deed) usesExpiredSeed() string {

@@ -21,7 +21,7 @@ func (x *deed) factorsThen() (before, after bool) {
 	if x.book.phones[x.removedPhone()] != "" {
 		phones--
 	}
-	isAdded := (len(added) > 0 && !x.reveals()) || (x.c.VerifyPhone != nil && x.accepted())
+	isAdded := (len(added) > 0 && !x.reveals()) || (x.c.VerifyPhone != nil && x.accepted()) || len(x.listImportedPhones()) > 0
 	after = isAdded || phones > 0 || len(x.backupThen()) > 0 || x.namedStepsThen().on
 	for id := range x.book.trusted {
 		after = after || !slices.Contains(removed, id) && (!x.book.unused[id] || id == used)

@@ -42,7 +42,8 @@ func (x *deed) namedStepsThen() stepPage {
 	}
 	off := p.turnedOff()
 	switch c := x.c; {
-	case c.Create != nil && x.done(), c.EndTwoStep != nil && x.done(), x.turnsOn() != nil, x.bindsAnew():
+	case c.Create != nil && x.done(), c.EndTwoStep != nil && x.done(), x.turnsOn() != nil, x.bindsAnew(),
+		c.ImportPhones != nil && x.done() && x.before.Enrolment.Mode == TwoStep:
 		return off
 	case c.EnrolTwoStep != nil && x.done():
 		off.on, off.pending, off.wrong = c.EnrolTwoStep.Imported, !c.EnrolTwoStep.Imported, 0

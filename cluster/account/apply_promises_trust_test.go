@@ -42,6 +42,9 @@ func (x *deed) undead() string {
 		if q := x.c.SealPhones; q != nil && x.done() && known != "" && !isSealed(known) {
 			known = SealNumber(q.Keys, known)
 		}
+		if imported := x.listImportedPhones()[p.ID]; imported != "" {
+			known = imported
+		}
 		if p.Verified != 0 && known != p.Number && !(x.accepted() && x.c.VerifyPhone != nil && x.c.VerifyPhone.Phone == p.ID) {
 			return "nobody verified phone " + p.ID
 		}
@@ -261,6 +264,25 @@ func (x *deed) opens(q *VerifyAppPassword) Outcome {
 	return Wrong
 }
 
+// listImportedPhones returns the numbers that the command may have made verified phones, by their ids.
+func (x *deed) listImportedPhones() map[string]string {
+	numbers := map[string]string{}
+	q := x.c.ImportPhones
+	if q == nil || !x.done() || !x.policy.AllowTwoStepImport {
+		return numbers
+	}
+
+	for _, p := range q.Phones {
+		numbers[p.ID] = p.Number
+	}
+	if len(q.Phones) == 0 && x.before.TwoStep.Imported {
+		for _, p := range x.before.TwoStep.Phones {
+			numbers[p.ID] = p.Number
+		}
+	}
+	return numbers
+}
+
 func (x *deed) unproved() string {
 	signIn, guarded := "", true
 	switch c := x.c; {
@@ -268,6 +290,8 @@ func (x *deed) unproved() string {
 		return ""
 	case c.AddPhone != nil:
 		signIn = c.AddPhone.SignIn
+	case c.ImportPhones != nil && len(c.ImportPhones.Phones) > 0:
+		signIn = c.ImportPhones.SignIn
 	case c.EditPhone != nil:
 		signIn, guarded = c.EditPhone.SignIn, c.EditPhone.Guarded
 	case c.EnrolTwoStep != nil:

@@ -184,3 +184,10 @@ const LevelSafeDefaults = 10
 // LevelBrowserMACs is the feature level from which a trusted browser's new token is a MAC, and not a signature. From it
 // on, a node may set IssuesMAC of TrustBrowser and CheckBrowser.
 const LevelBrowserMACs = 10
+
+// LevelRuleExemptions is the feature level from which access rules bind every client that the policy doesn't exempt.
+// From it on, a node may set AccessPolicy.RuleExemptions.
+const LevelRuleExemptions = 10
+
+// LevelPhoneImports is the feature level from which a node may propose ImportPhones.
+const LevelPhoneImports = 10

@@ -67,6 +67,7 @@ type Command struct {
 	Send              *Send              `cbor:"23,keyasint,omitempty"`
 	Enter             *Enter             `cbor:"24,keyasint,omitempty"`
 	Cancel            *Cancel            `cbor:"25,keyasint,omitempty"`
+	ImportPhones      *ImportPhones      `cbor:"18,keyasint,omitempty"`
 	AddPhone          *AddPhone          `cbor:"26,keyasint,omitempty"`
 	EditPhone         *EditPhone         `cbor:"27,keyasint,omitempty"`
 	SendPhone         *SendPhone         `cbor:"28,keyasint,omitempty"`

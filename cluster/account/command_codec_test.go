@@ -276,6 +276,9 @@ var goldenCommands = map[string]*Command{
 	"command-verify-code": goldenCommand(func(c *Command) {
 		c.Verify, c.CodeMAC = &Verify{Keys: 0x303132333436, Evaluated: true, MACs: 4}, []byte("code MAC")
 	}),
+	"command-import-phones": goldenCommand(func(c *Command) {
+		c.ImportPhones = &ImportPhones{Phones: []Phone{{ID: "phone", Number: "+14155550161", Label: "Mine"}}, SignIn: "sign-in"}
+	}),
 	"command-skip-codes": goldenCommand(func(c *Command) { c.SkipCodes = &SkipCodes{Credential: "token", Through: 329} }),
 	"command-resync": goldenCommand(func(c *Command) {
 		c.Resync = &Resync{Keys: 0x303132333436, Credential: "token", Evaluated: true, Matches: []otp.Step{7}, MACs: 101}

@@ -41,7 +41,7 @@ func (c *Command) kinds(yield func(kind) bool) {
 		yieldIfSet(yield, c.Enrol) && yieldIfSet(yield, c.Remove) && yieldIfSet(yield, c.Resync) &&
 		yieldIfSet(yield, c.Lose) && yieldIfSet(yield, c.UpdateDevice) && yieldIfSet(yield, c.Presence) &&
 		yieldIfSet(yield, c.AddPhone) && yieldIfSet(yield, c.EditPhone) && yieldIfSet(yield, c.SendPhone) && yieldIfSet(yield, c.VerifyPhone) &&
-		yieldIfSet(yield, c.SealPhones) &&
+		yieldIfSet(yield, c.SealPhones) && yieldIfSet(yield, c.ImportPhones) &&
 		yieldIfSet(yield, c.CreateAppPassword) && yieldIfSet(yield, c.RevokeAppPassword) &&
 		yieldIfSet(yield, c.TrustBrowser) && yieldIfSet(yield, c.EndTrust) && yieldIfSet(yield, c.Protect) && yieldIfSet(yield, c.Unprotect) &&
 		yieldIfSet(yield, c.Veto) && yieldIfSet(yield, c.Suspend) && yieldIfSet(yield, c.MakeBackupCodes) && yieldIfSet(yield, c.VerifyBackupCode) &&
@@ -136,6 +136,7 @@ const (
 	requestSpend
 	requestTurnOff
 	requestSkipCodes
+	requestImportPhones
 )
 
 const (

@@ -1,6 +1,10 @@
 package account
 
-import "strongroom.internal/hsm/message"
+import (
+	"slices"
+
+	"strongroom.internal/hsm/message"
+)
 
 // AddPhone adds a phone number. It is pending until somebody types the code that is sent to it. If the account has the
 // number already, the outcome is Exists, with the phone's id, and the time to confirm a pending phone starts again. The
@@ -22,6 +26,42 @@ func (q *AddPhone) validate(v *validation) {
 
 func (q *AddPhone) fingerprint() (kind uint8, about uint64) {
 	return requestAddPhone, digest(q.Phone.Number, q.Phone.Label)
+}
+
+// ImportPhones adds phones that another system has verified. Without Phones, it turns those of an imported two-step
+// verification into such phones, and ends that scheme with its recovery key. It needs Policy.AllowTwoStepImport.
+type ImportPhones struct {
+	Phones []Phone `cbor:"1,keyasint,omitempty"` // ID, Number and Label
+	SignIn string  `cbor:"2,keyasint,omitempty"` // as in AddPhone
+}
+
+func (q *ImportPhones) operationName() string {
+	if len(q.Phones) == 0 {
+		return "convert-phones"
+	}
+	return "import-phones"
+}
+
+func (q *ImportPhones) validate(v *validation) {
+	v.check(len(q.Phones) <= MaxStepPhones, "phones", "too many")
+	for i, phone := range q.Phones {
+		phone.validate(v)
+		v.checkNewNumber(phone.Number)
+		isNew := phone == Phone{ID: phone.ID, Number: phone.Number, Label: phone.Label}
+		v.check(isNew, "phone", "is new, so its times and usage fields must be empty")
+
+		isSame := func(other Phone) bool { return other.ID == phone.ID || other.Number == phone.Number }
+		v.check(!slices.ContainsFunc(q.Phones[:i], isSame), "phone", "is listed twice")
+	}
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
+}
+
+func (q *ImportPhones) fingerprint() (kind uint8, about uint64) {
+	parts := []string{q.operationName()}
+	for _, phone := range q.Phones {
+		parts = append(parts, phone.Number, phone.Label)
+	}
+	return requestImportPhones, digest(parts...)
 }
 
 // EditPhone changes or removes a phone. For the last verified one, see canRemoveLastPhone.

@@ -29,6 +29,8 @@ func (c *Command) FindStepUp() string {
 		return c.Enrol.SignIn
 	case c.EnrolTwoStep != nil:
 		return c.EnrolTwoStep.SignIn
+	case c.ImportPhones != nil:
+		return c.ImportPhones.SignIn
 	case c.Lose != nil:
 		return c.Lose.SignIn
 	case c.MakeBackupCodes != nil:
@@ -181,7 +183,7 @@ func (c *Command) addsFactorWithoutInvitation() bool {
 	case c.Enter != nil:
 		return c.Enter.Register
 	}
-	return c.AddPhone != nil || c.EnrolTwoStep != nil || c.Protecting() != nil
+	return c.AddPhone != nil || c.ImportPhones != nil || c.EnrolTwoStep != nil || c.Protecting() != nil
 }
 
 // addsWithoutOwnersProof reports whether the command adds a credential without a proof of the owner: by an invitation,
@@ -196,7 +198,7 @@ func (c *Command) addsWithoutOwnersProof() bool {
 // that needs one.
 func (c *Command) addsNonPasskey() bool {
 	return c.Enrol != nil || c.AddPhone != nil || c.CreateAppPassword != nil || c.MakeBackupCodes != nil || c.TrustBrowser != nil ||
-		c.Protect != nil || c.EnrolTwoStep != nil
+		c.Protect != nil || c.EnrolTwoStep != nil || c.ImportPhones != nil
 }
 
 // CreatesAccount reports whether the command creates its account first, if there is none.

@@ -104,7 +104,7 @@
 //	command_recovery.go      StartRecovery, RecoveryAct, RedeemGrant, Veto
 //	command_seed.go          Enrol, Resync, SkipCodes, Remove
 //	command_device.go        CheckDevice, UpdateDevice, ReportPresence, Lose
-//	command_phone.go         AddPhone, EditPhone, SendPhone, VerifyPhone, SealPhones
+//	command_phone.go         AddPhone, ImportPhones, EditPhone, SendPhone, VerifyPhone, SealPhones
 //	command_passkey.go       AddPasskey, VerifyPasskey, SetKeysOnly
 //	command_backupcodes.go   MakeBackupCodes, VerifyBackupCode
 //	command_apppassword.go   CreateAppPassword, RevokeAppPassword, VerifyAppPassword
@@ -173,6 +173,7 @@
 //	credential_device.go        UpdateDevice, ReportPresence, Lose
 //	credential_removal.go       Remove: a seed, a passkey, the backup codes or the pass
 //	credential_phone.go         AddPhone; EditPhone, which also removes one
+//	credential_phone_import.go  ImportPhones
 //	credential_phone_code.go    SendPhone and VerifyPhone: the code that confirms a new phone
 //	credential_phone_compat.go  SealPhones, for numbers that were stored in clear
 //	credential_passkey.go       AddPasskey, SetKeysOnly

@@ -19,7 +19,10 @@ import (
 type AccessPolicy struct {
 	Groups      map[string]string `cbor:"110,keyasint,omitempty" json:"groups,omitempty"` // ids in the directory, by their names in Rules
 	Rules       Rules             `cbor:"111,keyasint,omitempty" json:"rules,omitempty"`
-	RuleClients []string          `cbor:"112,keyasint,omitempty" json:"rule_clients,omitempty"` // must name rules; the node checks that
+	RuleClients []string          `cbor:"112,keyasint,omitempty" json:"rule_clients,omitempty"` // known to apply Rules
+
+	// RuleExemptions has the names of the clients that may skip Rules. See BindsClient.
+	RuleExemptions []string `cbor:"122,keyasint,omitempty" json:"rule_exemptions,omitempty"`
 
 	// GroupsMayBeEmpty lists the names in Groups that are allowed to have no members. Connectors treat such a group as
 	// empty if they see no member of it.
@@ -84,7 +87,7 @@ func (p AccessPolicy) ComputeRulesVersion() string {
 	if len(p.Rules) == 0 && p.EnrolUntil == 0 && len(p.GroupsMayBeEmpty) == 0 {
 		return ""
 	}
-	p.RulesVersion, p.EnrolAccounts = "", ""
+	p.RulesVersion, p.EnrolAccounts, p.RuleExemptions = "", "", nil
 	sum := sha256.Sum256(must(encoder.Marshal(p)))
 	return hex.EncodeToString(sum[:8])
 }
@@ -126,9 +129,29 @@ func (p AccessPolicy) validateRules() error {
 		}
 	}
 
-	return checkItems("rule_clients", p.RuleClients, "the name of a client, without its tenant and role", func(name string) bool {
-		return isShortText(name) && !strings.ContainsAny(name, "/ ")
-	})
+	const clientName = "the name of a client, without its tenant and role"
+	for _, name := range p.RuleExemptions { // an upgrade can list any number of clients
+		if !isClientName(name) {
+			return fmt.Errorf("rule_exemptions: %+.70q must be %s", name, clientName)
+		}
+	}
+	return checkItems("rule_clients", p.RuleClients, clientName, isClientName)
+}
+
+func isClientName(name string) bool { return isShortText(name) && !strings.ContainsAny(name, "/ ") }
+
+// BindsClient reports whether the client with a name must apply all rules, at a feature level. Any other may ignore
+// them, and PAM, privacyIDEA and LemonLDAP::NG then apply only those that name their service.
+func (p AccessPolicy) BindsClient(name string, level uint32) bool {
+	if slices.Contains(p.RuleClients, name) {
+		return true
+	}
+	return level >= LevelRuleExemptions && !slices.Contains(p.RuleExemptions, name)
+}
+
+// HasEnforcedRules reports whether a rule does more than report.
+func (p AccessPolicy) HasEnforcedRules() bool {
+	return slices.ContainsFunc(p.Rules, func(rule Rule) bool { return !rule.ReportOnly })
 }
 
 // findRule returns the rule with this name, or nil if there is none.

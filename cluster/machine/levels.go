@@ -41,7 +41,8 @@ import (
 //	   the use of operators' keys, and which nodes write backups off the nodes
 //	10 step-ups are enforced for every tenant, and need the sign-in's secret or a permit. An account remembers that it
 //	   had a factor until two-factor is turned off. A tenant says whether a second factor is required.
-//	   A trusted browser's token is a MAC under the pepper.
+//	   A trusted browser's token is a MAC under the pepper. Access rules bind every client that isn't exempt.
+//	   Phones can be imported without two-step verification.
 //	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
 //
 // Only a test changes it, to have the program of the last release.
@@ -179,6 +180,11 @@ func (l *Level) decide(tx Tx, at account.Time) (decision, error) {
 	result.write = func() { tx.Set([]byte(levelRecord), Encode(*l)) }
 	if now.Number < account.LevelSafeDefaults && l.Number >= account.LevelSafeDefaults {
 		if err := result.addUpgradeTimes(tx, at); err != nil {
+			return result, err
+		}
+	}
+	if now.Number < account.LevelRuleExemptions && l.Number >= account.LevelRuleExemptions {
+		if err := result.addRuleExemptions(tx); err != nil {
 			return result, err
 		}
 	}

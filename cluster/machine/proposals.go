@@ -142,7 +142,8 @@ func fitsIntoProposal(state State, act operatorAct) (bool, error) {
 // count: the size of a command limits them, and half a list of rules would be unsafe.
 func measureActText(text string) (size int) {
 	for line := range strings.Lines(text) {
-		if !strings.HasPrefix(line, "rules.") && !strings.HasPrefix(line, "groups.") {
+		isOfRules := strings.HasPrefix(line, "rules.") || strings.HasPrefix(line, "groups.")
+		if !isOfRules && !strings.HasPrefix(line, "rule_exemptions: ") {
 			size += len(line)
 		}
 	}

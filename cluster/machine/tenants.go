@@ -140,10 +140,15 @@ func OnlyRestrictsPolicy(old, next account.Policy) bool {
 // and release 1.11's command line signs no line that it hasn't asked for.
 func (p *SetPolicy) textLines(state State) ([]string, error) {
 	old, next, err := p.resolve(state)
+	if err != nil {
+		return nil, err
+	}
 	if p.Policy.SecondFactor == "" {
 		next.SecondFactor = old.SecondFactor
 	}
-	return append([]string{"act: set-policy", "tenant: " + quoteASCII(p.Tenant)}, Changes(old, next)...), err
+
+	shutOut, err := state.describeShutOutClients(p.Tenant, old.AccessPolicy, next.AccessPolicy)
+	return slices.Concat([]string{"act: set-policy", "tenant: " + quoteASCII(p.Tenant)}, Changes(old, next), shutOut), err
 }
 
 // Certify records that the authority signed a client's certificate.

@@ -76,6 +76,7 @@ func (p *SetPolicy) resolve(state State) (old, next account.Policy, err error) {
 // NeedsNewestLevel reports whether a policy has a setting that nodes below account.LevelPermits don't know or refuse.
 func NeedsNewestLevel(policy *account.Policy) bool {
 	hasNewSetting := policy.SecondFactor != "" || policy.CaseSensitiveNames || policy.NoResetWait
+	hasNewSetting = hasNewSetting || len(policy.RuleExemptions) > 0
 	return hasNewSetting || hasSeveralOfficersWithoutAccount(policy.Officers)
 }
 

@@ -22,6 +22,11 @@ func View[T any](n *Node, read func(machine.State) (T, error)) (v T, err error) 
 	return v, err
 }
 
+// BindsClient reports whether the client with a name must apply all of its tenant's access rules.
+func (n *Node) BindsClient(tenant, name string) (bool, error) {
+	return n.newestState().BindsClient(tenant, name)
+}
+
 // newestState is for reads of a single record, which need no consistent view. It can be ahead of a View that begins later.
 func (n *Node) newestState() machine.State { return machine.State{Reader: newestReader{n}} }
 

@@ -54,6 +54,9 @@ to two_factor, verify a code or the recovery key of two-step verification first.
 With keys_only, the account accepts only passkeys. It needs two usable ones. To turn it on or off, a passkey has to sign
 that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
+	newOperation("POST /v1/accounts/{account}/phone-imports", enroller, "import-phones", "Import verified phones", `
+For a move from another system: the phones get codes without a confirmation. The policy needs allow_two_step_import. An
+account that has a factor also needs Step-Up.`, (*API).importPhones),
 	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Report a password change", `
 App passwords, open sign-ins, permits and all proofs are revoked: each credential gets a new generation. If Step-Up has a
 permit, the answer has the next one, so that this user stays signed in. A missing account is created.
@@ -291,7 +294,12 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 		return nil, err
 	}
 
-	w := &wire.Eligibility{Reasons: []string{}, Access: wireAccessRules(c, policy.AccessPolicy, r.Rules)}
+	rules, err := a.wireAccessRules(c, policy.AccessPolicy, r.Rules)
+	if err != nil {
+		return nil, err
+	}
+
+	w := &wire.Eligibility{Reasons: []string{}, Access: rules}
 	w.NoWebDevices, w.IsNewTenant = policy.NoWebDevices, upgradedAt.IsZero()
 	if policy.PasskeyRPID != "" {
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}

@@ -1,10 +1,8 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
-	"fmt"
 
 	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/typed"
@@ -61,27 +59,12 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 		q.Platform, q.SystemVersion = d.Platform, d.SystemVersion
 	}
 
-	for i, p := range r.Phones {
-		field := fmt.Sprintf("phones[%d]", i)
-		if p.Phone == nil {
-			return nil, invalidField(field+".phone", "is required")
-		}
-
-		err := cmp.Or(validateTexts(field+".name", p.Name), validatePhoneNumber(field+".phone.number", p.Phone.Number))
-		if err != nil {
-			return nil, err
-		}
-
-		id, err := a.node.NewID()
-		if err != nil {
-			return nil, err
-		}
-
-		number, err := a.node.SealNumber(ctx, c.Tenant, c.Account, p.Phone.Number.Reveal())
-		if err != nil {
-			return nil, err
-		}
-		q.Phones = append(q.Phones, account.StepPhone{ID: id, Number: number, Label: p.Name})
+	phones, err := a.sealNewPhones(ctx, c, r.Phones)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range phones {
+		q.Phones = append(q.Phones, account.StepPhone{ID: p.ID, Number: p.Number, Label: p.Label})
 	}
 
 	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{EnrolTwoStep: q})

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/nyaruka/phonenumbers"
 
@@ -57,6 +59,48 @@ func (a *API) addPhone(ctx context.Context, c *call, r *wire.NewCredential) (*wi
 	}
 	sent.Issued = answer.Issued
 	return sent, nil
+}
+
+// importPhones adds phones that need no confirmation, or converts those of two-step verification.
+func (a *API) importPhones(ctx context.Context, c *call, r *wire.PhoneImport) (*wire.Answer, error) {
+	if err := a.node.NeedLevel(ctx, account.LevelPhoneImports); err != nil {
+		return nil, err
+	}
+	phones, err := a.sealNewPhones(ctx, c, r.Phones)
+	if err != nil {
+		return nil, err
+	}
+
+	command := account.Command{ImportPhones: &account.ImportPhones{Phones: phones, SignIn: c.StepUp}}
+	answer, _, err := a.commitAndAnswer(ctx, c, command)
+	return answer, err
+}
+
+// sealNewPhones checks the field phones of a request, and gives each phone an id.
+func (a *API) sealNewPhones(ctx context.Context, c *call, list []wire.NewCredential) (phones []account.Phone, _ error) {
+	for i, p := range list {
+		field := fmt.Sprintf("phones[%d]", i)
+		if p.Phone == nil {
+			return nil, invalidField(field+".phone", "is required")
+		}
+
+		err := cmp.Or(validateTexts(field+".name", p.Name), validatePhoneNumber(field+".phone.number", p.Phone.Number))
+		if err != nil {
+			return nil, err
+		}
+
+		id, err := a.node.NewID()
+		if err != nil {
+			return nil, err
+		}
+
+		number, err := a.node.SealNumber(ctx, c.Tenant, c.Account, p.Phone.Number.Reveal())
+		if err != nil {
+			return nil, err
+		}
+		phones = append(phones, account.Phone{ID: id, Number: number, Label: p.Name})
+	}
+	return phones, nil
 }
 
 // editPhoneCommand returns the command that changes a phone. Fields that the request leaves out stay as they are.

@@ -81,6 +81,8 @@ func findRefusingSettings(p account.Policy, operation string, request any) (deta
 		addIf(operation == "put-protection" && !p.AllowTwoStepImport, "for an import, "+missingSettingDetail("allow_two_step_import"))
 		addIf(p.NoWebDevices, noWebDevicesDetail)
 		addIf(!p.Gateway, noGatewayDetail)
+	case "import-phones":
+		addIf(!p.AllowTwoStepImport, missingSettingDetail("allow_two_step_import"))
 	case "start-recovery", "claim-recovery", "complete-recovery": // not managed: it would say that officers have to reset this account
 		addIf(!p.Recovery.Allow, missingSettingDetail("allow_recovery"))
 		addIf(p.Recovery.Allow && p.NoWebDevices, noWebDevicesDetail)

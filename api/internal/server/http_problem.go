@@ -89,7 +89,7 @@ var problems = []problemKind{
 	{err: node.ErrPersonTaken, name: "person-taken", status: 409, title: "Another account has this person's id: use that one, or have officers run strongroom account link"},
 	{err: node.ErrRefusedByRule, name: "refused-by-rule", status: 409, title: "An access rule refuses this sign-in, or its method"},
 	{err: node.ErrRulesChanged, name: "rules-changed", status: 409, title: "The tenant's access rules have changed: read them, and ask again"},
-	{err: errRulesIgnored, name: "rules-ignored", status: 403, title: "This client is in rule_clients, and ignores the access rules: upgrade it"},
+	{err: errRulesIgnored, name: "rules-ignored", status: 403, title: "This client ignores the access rules, and is not in rule_exemptions"},
 	{err: node.ErrPersonFixed, name: "person-fixed", status: 409, title: "The account has another id, or has had a factor: officers can run strongroom account link"},
 	{err: node.ErrKeysOnly, name: "keys-only", status: 409, title: "The account takes only passkeys: add a passkey, or have its owner turn keys only off"},
 	{err: node.ErrFewPasskeys, name: "passkeys-needed", status: 409, title: "Keys-only mode needs two usable passkeys to be turned on, and one must remain: add a passkey first"},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"path"
-	"slices"
 	"strings"
 
 	"strongroom.internal/api/wire"
@@ -13,7 +12,8 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-var errRulesIgnored = errors.New("the client must apply the tenant's access rules, but ignores them; upgrade it")
+var errRulesIgnored = errors.New("the client ignores the tenant's access rules; " +
+	"operators can add its name to rule_exemptions in the policy")
 
 func (o operation) takesRulesHeader() bool {
 	return o.name == "begin-sign-in" || o.name == "verify" || o.name == "issue-token" || o.name == "report-refusal"
@@ -32,8 +32,8 @@ func (a *API) readRuleChoice(ctx context.Context, c *call, request any) error {
 	switch {
 	case err != nil:
 		return err
-	case len(words) == 0 && len(policy.Rules) > 0 && c.isRuleClient(policy.AccessPolicy) && opensApplication(request):
-		return errRulesIgnored
+	case len(words) == 0 && policy.HasEnforcedRules() && opensApplication(request):
+		return a.checkIsExempt(c)
 	case len(words) == 0 || words[0] == wire.RulesExempt:
 		return nil
 	}
@@ -59,8 +59,16 @@ func (a *API) readRuleChoice(ctx context.Context, c *call, request any) error {
 	return nil
 }
 
-func (c *call) isRuleClient(p account.AccessPolicy) bool {
-	return slices.Contains(p.RuleClients, path.Base(c.Identity))
+// checkIsExempt refuses a client that isn't allowed to ignore the rules.
+func (a *API) checkIsExempt(c *call) error {
+	isBound, err := a.node.BindsClient(c.Tenant, path.Base(c.Identity))
+	if err != nil {
+		return err
+	}
+	if isBound {
+		return errRulesIgnored
+	}
+	return nil
 }
 
 // opensApplication reports whether a request can give access to an application, and so has to name the access rules
@@ -80,16 +88,18 @@ func opensApplication(request any) bool {
 // wireAccessRules returns a tenant's access rules in their API form. It returns nil if the tenant has neither rules nor
 // a temporary exemption from the second factor. If isWhole is false, the result has only the rules' version, and
 // whether the caller must apply them.
-func wireAccessRules(c *call, p account.AccessPolicy, isWhole bool) *wire.AccessRules {
-	switch {
-	case p.RulesVersion == "":
-		return nil
-	case !isWhole:
-		return &wire.AccessRules{Version: p.RulesVersion, BindsCaller: c.isRuleClient(p)}
+func (a *API) wireAccessRules(c *call, p account.AccessPolicy, isWhole bool) (*wire.AccessRules, error) {
+	if p.RulesVersion == "" {
+		return nil, nil
+	}
+
+	isBound, err := a.node.BindsClient(c.Tenant, path.Base(c.Identity))
+	if !isWhole {
+		return &wire.AccessRules{Version: p.RulesVersion, BindsCaller: isBound}, err
 	}
 	return &wire.AccessRules{
 		Version: p.RulesVersion, Groups: p.Groups, Rules: wireRules(p.Rules), RuleClients: p.RuleClients,
 		EnrolUntil: node.Moment(account.Time(p.EnrolUntil)), EnrolApplications: p.EnrolApplications,
-		GroupsMayBeEmpty: p.GroupsMayBeEmpty, BindsCaller: c.isRuleClient(p),
-	}
+		GroupsMayBeEmpty: p.GroupsMayBeEmpty, BindsCaller: isBound,
+	}, err
 }

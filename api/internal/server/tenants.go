@@ -110,6 +110,14 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 		return nil, err
 	}
 
+	stored, err := a.node.Policy(tenant)
+	if err != nil {
+		return nil, err
+	}
+	if err := keepRuleExemptions(stored.AccessPolicy, &policy.AccessPolicy); err != nil {
+		return nil, err
+	}
+
 	if err := a.checkOfficerEntries(ctx, tenant, policy); err != nil {
 		return nil, err
 	}

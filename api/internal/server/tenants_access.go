@@ -8,12 +8,13 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
 
 func parseAccessPolicy(w *wire.Policy) (p account.AccessPolicy, err error) {
 	p.Groups, p.RuleClients, p.EnrolApplications = maps.Clone(w.Groups), w.RuleClients, w.EnrolApplications
-	p.GroupsMayBeEmpty = w.GroupsMayBeEmpty
+	p.GroupsMayBeEmpty, p.RuleExemptions = w.GroupsMayBeEmpty, w.RuleExemptions
 	for name, id := range p.Groups {
 		p.Groups[name] = strings.ToLower(strings.Trim(id, "{}")) // as Windows shows it
 	}
@@ -36,8 +37,75 @@ func parseAccessPolicy(w *wire.Policy) (p account.AccessPolicy, err error) {
 
 func copyAccessPolicy(w *wire.Policy, p account.AccessPolicy) {
 	w.Groups, w.Rules, w.RuleClients = p.Groups, wireRules(p.Rules), p.RuleClients
-	w.GroupsMayBeEmpty = p.GroupsMayBeEmpty
+	w.GroupsMayBeEmpty, w.RuleExemptions = p.GroupsMayBeEmpty, p.RuleExemptions
 	w.EnrolUntil, w.EnrolApplications, w.EnrolAccounts = node.Moment(account.Time(p.EnrolUntil)), p.EnrolApplications, p.EnrolAccounts.Split()
+}
+
+// keepRuleExemptions gives a policy the stored exemptions if it doesn't name any, so that a program or a file that
+// doesn't know them locks nobody out. It refuses a new exemption that would have no effect.
+func keepRuleExemptions(stored account.AccessPolicy, next *account.AccessPolicy) error {
+	if next.RuleExemptions == nil {
+		next.RuleExemptions = stored.RuleExemptions
+	}
+
+	for _, name := range next.RuleClients {
+		if slices.Contains(next.RuleExemptions, name) && !slices.Contains(stored.RuleExemptions, name) {
+			return invalidField("rule_exemptions", fmt.Sprintf("has %q, so remove that name from rule_clients", name))
+		}
+	}
+	return nil
+}
+
+// listRuleExemptions names the admitted clients that may skip a rule.
+func listRuleExemptions(state machine.State) (all []wire.RuleExemption, _ error) {
+	level, err := state.Level()
+	if err != nil {
+		return nil, err
+	}
+	clients, err := state.Clients()
+	if err != nil {
+		return nil, err
+	}
+	tenants, err := state.Tenants()
+	if err != nil {
+		return nil, err
+	}
+
+	var admitted []string
+	for _, client := range clients {
+		if !client.Suspended {
+			admitted = append(admitted, client.Identity)
+		}
+	}
+	for _, tenant := range tenants {
+		policy, err := state.SharedPolicy(tenant)
+		if err != nil {
+			return nil, err
+		}
+		if found := FindRuleExemption(tenant, policy.AccessPolicy, admitted, level.Number); found != nil {
+			all = append(all, *found)
+		}
+	}
+	return all, nil
+}
+
+// FindRuleExemption names those of some clients that may skip a rule of a tenant. It takes SPIFFE IDs, and returns nil
+// if there is no such client.
+func FindRuleExemption(tenant string, policy account.AccessPolicy, clients []string, level uint32) *wire.RuleExemption {
+	exempt := slices.DeleteFunc(machine.ListSignInClients(tenant, clients), func(name string) bool {
+		return policy.BindsClient(name, level)
+	})
+	if len(exempt) == 0 || !policy.HasEnforcedRules() {
+		return nil
+	}
+
+	found := &wire.RuleExemption{Tenant: tenant, Clients: exempt}
+	for _, rule := range policy.Rules {
+		if len(rule.Applications) == 0 && !rule.ReportOnly {
+			found.GeneralRules = append(found.GeneralRules, rule.Name)
+		}
+	}
+	return found
 }
 
 func wireRules(rules account.Rules) (list []wire.Rule) {

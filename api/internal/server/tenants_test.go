@@ -24,6 +24,7 @@ func TestEveryFieldOfAPolicyComesBack(t *testing.T) {
 	}
 	r := newRig(t)
 	want.Groups = map[string]string{"admins": "0b8f6c1e-2f4a-4c7d-9a35-6e1d2c3b4a59"}
+	want.RuleExemptions = []string{"web"}
 	want.Rules, want.RuleClients = []wire.Rule{{Name: "admins", Groups: []string{"admins"}, Methods: []string{"passkey"}}}, []string{"portal"}
 	want.GroupsMayBeEmpty = []string{"admins"}
 	want.EnrolUntil = time.Now().Add(24 * time.Hour).Truncate(time.Second)

@@ -101,6 +101,7 @@ func newClientAdmitCommand(o *connection) *cobra.Command {
 	var r wire.ClientRequest
 	var lifetime, keyLifetime time.Duration
 	var out, public string
+	var exemption exemptionChoice
 	c := &cobra.Command{
 		Use:   "admit --role ROLE --name NAME (--public-key FILE | --out FOLDER)",
 		Short: "Propose to admit a client",
@@ -132,8 +133,9 @@ The admission lasts until the client is suspended, or for --lifetime. An auditor
 			return checkAdmissionFlags(c, r.UntilSuspended)
 		},
 		RunE: o.runRequest(func(q request) (_ any, err error) {
+			tenant := &wire.Tenant{}
 			if r.Tenant != "" {
-				if _, err := o.getExistingTenant(q, r.Tenant); err != nil {
+				if tenant, err = o.getExistingTenant(q, r.Tenant); err != nil {
 					return nil, err
 				}
 			}
@@ -143,6 +145,11 @@ The admission lasts until the client is suspended, or for --lifetime. An auditor
 				}
 			}
 			r.LifetimeSeconds, r.KeyLifetimeSeconds = int64(lifetime/time.Second), int64(keyLifetime/time.Second)
+			exemptingPolicy, err := exemption.findExemptingPolicy(q, tenant, r)
+			if err != nil {
+				return nil, err
+			}
+
 			cluster, err := q.GetCluster(q.ctx)
 			if err != nil {
 				return nil, err
@@ -165,6 +172,11 @@ The admission lasts until the client is suspended, or for --lifetime. An auditor
 				"client: " + strconv.QuoteToASCII(identity), fmt.Sprintf("key: SHA-256 %x", sha256.Sum256(r.PublicKey)),
 				machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000)), machine.NamesGrantLine(r.NamesOf),
 			}
+			if exemptingPolicy != nil {
+				if err := o.bundleWithPolicy(&r, &tenant.Policy, exemptingPolicy); err != nil {
+					return nil, err
+				}
+			}
 			p, err := q.AdmitClient(q.ctx, r)
 			if err != nil || public != "" {
 				return p, err
@@ -178,6 +190,7 @@ The admission lasts until the client is suspended, or for --lifetime. An auditor
 	}
 	addFieldFlags(c, &r, "lifetime_seconds", "key_lifetime_seconds", "until_suspended")
 	o.addNewTenantFlag(c)
+	exemption.addFlags(c)
 	c.Flags().StringVar(&out, "out", "", "Folder for a new key and the certificates")
 	c.Flags().StringVar(&public, "public-key", "", "File with the client's public key (PKIX, PEM or DER)")
 	c.Flags().Var(newDurationFlag(&lifetime, 0), "lifetime", lifetimeHelp)
@@ -223,7 +236,7 @@ func isAdmissionUnfinished(q request, identity string, public []byte) (bool, err
 	}
 
 	isNewClient := !slices.ContainsFunc(known.Clients, func(c wire.Client) bool { return c.Identity == identity })
-	lines := fmt.Sprintf("\nact: admit-client\nclient: %+q\nkey: SHA-256 %x\n", identity, sha256.Sum256(public))
+	lines := fmt.Sprintf("\nclient: %+q\nkey: SHA-256 %x\n", identity, sha256.Sum256(public))
 	return slices.ContainsFunc(proposals.Proposals, func(p wire.Proposal) bool {
 		// An admission ends all open proposals for its client.
 		return strings.Contains(p.Text, lines) && (p.State == "open" || isNewClient && p.State != "done")

@@ -13,6 +13,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/term"
 )
 
@@ -101,7 +102,7 @@ type clusterStatus struct {
 	Nodes        []nodeStatus           `json:"nodes"`
 	Recovery     *wire.DisasterRecovery `json:"recovery,omitzero"`
 	Troubles     []wire.Trouble         `json:"troubles,omitzero"`
-	// Notes are differences between the nodes that may be deliberate. They aren't problems.
+	// Notes are exemptions and differences between the nodes that may be deliberate. They aren't problems.
 	Notes []string `json:"notes,omitzero"`
 
 	loneOfficers, officersWithoutAccount []string // see wire.Cluster
@@ -165,6 +166,9 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 	in.askAboutUnreachable(ctx, s)
 	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
 	s.Notes = s.listBackupPlaceNotes()
+	for _, exemption := range seen.RuleExemptions {
+		s.Notes = append(s.Notes, policyfile.DescribeExemption(exemption))
+	}
 	return s, nil
 }
 

@@ -120,31 +120,33 @@ var draftSettings = []string{
 	"no_web_devices", "allow_app_passwords",
 }
 
-// readDraftRules reads only the keys groups, groups_may_be_empty, rule_clients and rules.
+// readDraftRules reads only the keys groups, groups_may_be_empty, rule_clients, rule_exemptions and rules.
 // A group can have its distinguished name, as in a company's file.
 func readDraftRules(path string, document *config.Document) (connect.Draft, error) {
 	keys := document.Values
-	const mayBeEmpty, clients = "groups_may_be_empty", "rule_clients"
+	const mayBeEmpty, clients, exemptions = "groups_may_be_empty", "rule_clients", "rule_exemptions"
 	if policy, has := keys["policy"].(map[string]any); has || keys["tenant"] != nil {
-		// A company's file clears what it leaves out, except rule_clients.
+		// A company's file clears what it leaves out, except the lists of clients.
 		keys = map[string]any{"groups": keys["groups"], "rules": keys["rules"], mayBeEmpty: policy[mayBeEmpty]}
+		keys[exemptions] = policy[exemptions]
 		if policy[clients] != nil {
 			keys[clients] = policy[clients]
 		}
 	}
 	maps.DeleteFunc(keys, func(key string, _ any) bool {
-		return !slices.Contains([]string{"groups", "rules", mayBeEmpty, clients}, key)
+		return !slices.Contains([]string{"groups", "rules", mayBeEmpty, clients, exemptions}, key)
 	})
 	document.Values = keys
-	if _, err := policyfile.Apply(document, wire.Policy{}); err != nil { // before anybody is asked
+	named, err := policyfile.Apply(document, wire.Policy{}) // before anybody is asked
+	if err != nil {
 		return nil, err
 	}
 
-	return func(list wire.AccessRules) (*wire.AccessRules, error) {
+	return func(list wire.AccessRules) (*wire.AccessRules, []string, error) {
 		if err := applyDraftRules(document, &list); err != nil {
-			return nil, fmt.Errorf("reading the rules in %s: %w", path, err)
+			return nil, nil, fmt.Errorf("reading the rules in %s: %w", path, err)
 		}
-		return &list, nil
+		return &list, named.RuleExemptions, nil
 	}, nil
 }
 

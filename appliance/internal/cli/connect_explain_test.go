@@ -21,7 +21,7 @@ func TestExplainReadsTheRulesOfADraft(t *testing.T) {
 		if err := readDraft(path, &q); err != nil {
 			return err.Error()
 		}
-		list, err := q.Draft(wire.AccessRules{
+		list, _, err := q.Draft(wire.AccessRules{
 			Groups:           map[string]string{"Old": "6f1c2a4e-93b0-4d57-8a1e-0c5d7b9e3f21"},
 			GroupsMayBeEmpty: []string{"Old"}, RuleClients: []string{"old"},
 		})

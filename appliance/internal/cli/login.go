@@ -10,12 +10,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/bulk"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/people/directory"
 )
+
+// readClientNameRules returns the settings for names in the client's configuration.
+func (o *connection) readClientNameRules() (typed.NameRules, error) {
+	path := o.findClientConfigFile()
+	if path == "" {
+		return typed.NameRules{}, nil
+	}
+	return connect.ReadClientNameRules(path)
+}
 
 // readClientDirectory returns the directory of the client's configuration, or nil if it has no table [ldap].
 func (o *connection) readClientDirectory() (*directory.Directory, error) {

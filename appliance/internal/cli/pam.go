@@ -9,11 +9,15 @@ import (
 
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/connect/pam"
+	"strongroom.internal/appliance/internal/connect/pamcheck"
 	"strongroom.internal/appliance/internal/connect/radius"
 )
 
 func newPAMCommand(o *connection) *cobra.Command {
-	l := &pam.Login{Terminal: o.Terminal, Connect: o.connectClient, ReadDirectory: o.readClientDirectory}
+	l := &pam.Login{
+		Terminal: o.Terminal, Connect: o.connectClient,
+		ReadDirectory: o.readClientDirectory, ReadNameRules: o.readClientNameRules,
+	}
 	c := &cobra.Command{
 		Use:   "pam --account NAME",
 		Short: "Verify one user's code or app password, for SSH, sudo and mail",
@@ -44,30 +48,35 @@ If the client's configuration has an [ldap] section, the name is looked up there
 
 func newPAMCheckCommand(o *connection) *cobra.Command {
 	var services []string
+	machine := pamcheck.Machine{Root: "/"}
 	c := &cobra.Command{
-		Use: "check", Short: "Check the module's configuration, any LDAP servers, and the access rules",
-		Long: `It names each access rule that this machine can't apply as intended, and changes nothing. It reads only
-/etc/strongroom/pam.toml, or the file of --client-config.
+		Use: "check", Short: "Check that this machine's PAM services need both factors, and can get them",
+		Long: `It reads each service's stack with its includes, and the settings of sshd. It fails if the module is absent or can be
+skipped, if a code alone is enough, or if root's SSH key no longer works. It also tests the module's configuration, any
+LDAP servers and the access rules. Run it as root. It changes nothing.
 
-Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can't be applied.
-7: no fault was found, but the cluster couldn't be asked.`,
-		Example: "  strongroom connect pam check --service sshd,sudo,sudo-i",
+Exit code 78: the configuration is wrong. 1: it has found a fault. 7: it has found none, but couldn't judge a service,
+or ask the cluster.`,
+		Example: "  strongroom connect pam check\n  strongroom connect pam check --service sshd --exempt backup,ansible",
 		RunE: func(c *cobra.Command, _ []string) error {
 			names := strings.Join(services, ",")
 			if strings.ContainsFunc(names, unicode.IsControl) {
 				o.Say("warning: --service %q has a control character, and the cluster refuses sign-ins with one", names)
 			}
 
-			k := connect.DescribePAM(strings.FieldsFunc(names, func(r rune) bool { return r == ',' })...)
-			trial := connect.Trial{Config: cmp.Or(o.configPath, k.PackagedConfig())}
-			result, err := k.Try(c.Context(), trial, hardenAndCreateLogger(o.Terminal, k))
+			k := connect.DescribePAM()
+			machine.Services = strings.FieldsFunc(names, func(r rune) bool { return r == ',' })
+			machine.Config = cmp.Or(o.configPath, k.PackagedConfig())
+			result, err := connect.TryPAM(c.Context(), machine, hardenAndCreateLogger(o.Terminal, k))
 			if result == nil {
 				return err
 			}
 			return cmp.Or(o.Print(result), err)
 		},
 	}
-	c.Flags().StringArrayVar(&services, "service", []string{"sshd", "sudo", "sudo-i"},
-		"PAM services that use the module, comma-separated")
+	c.Flags().StringArrayVar(&services, "service", nil,
+		"PAM services that use the module, comma-separated (default: those of sshd, sudo and sudo-i that exist)")
+	c.Flags().StringSliceVar(&machine.Exempt, "exempt", nil,
+		"Users, and groups as %NAME, whom a Match block of sshd exempts on purpose")
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -55,8 +57,8 @@ func newPolicySetCommand(o *connection) *cobra.Command {
 at once. An empty value is the default. Lists are comma-separated; in minimum_versions and recovery_hours, each entry is
 NAME:VALUE.
 
-A file names settings too, and the others stay as they are. With --replace, all others except second_factor get
-their defaults. To see the difference first, add --dry-run.`,
+A file names settings too, and the others stay as they are. With --replace, all others except second_factor and
+rule_exemptions get their defaults. To see the difference first, add --dry-run.`,
 		Example: `  strongroom policy set acme browser_days=14 allow_recovery=true minimum_versions=iOS:9,macOS:10.11
   strongroom policy set acme --file acme.toml --dry-run`,
 		PreRunE: func(c *cobra.Command, args []string) error {
@@ -115,6 +117,9 @@ their defaults. To see the difference first, add --dry-run.`,
 			if err != nil {
 				return nil, err
 			}
+			if err := o.warnOfShutOutClients(q, t, now, then); err != nil {
+				return nil, err
+			}
 			if dryRun {
 				o.Say("nothing was proposed")
 				return alreadyPrinted{}, nil
@@ -133,6 +138,27 @@ their defaults. To see the difference first, add --dry-run.`,
 		c.Parent().HelpFunc()(c, args)
 	})
 	return c
+}
+
+// warnOfShutOutClients names the clients that have to apply the access rules after a change of the tenant's policy.
+func (o *connection) warnOfShutOutClients(q request, tenant *wire.Tenant, present, wanted *account.Policy) error {
+	if !wanted.HasEnforcedRules() || !policyfile.HasRuleExemptions(tenant.Policy) {
+		return nil
+	}
+	known, err := q.GetClients(q.ctx)
+	if err != nil {
+		return err
+	}
+
+	var identities []string
+	for _, c := range known.Clients {
+		identities = append(identities, c.Identity)
+	}
+	names := machine.ListSignInClients(tenant.Name, identities)
+	for _, warning := range policyfile.WarnOfShutOutClients(present.AccessPolicy, wanted.AccessPolicy, names) {
+		o.Say("warning: %s", warning)
+	}
+	return nil
 }
 
 // checkRulesHaveEffects refuses a new or changed rule without an effect, and warns of a stored one.
@@ -182,6 +208,9 @@ func applyPolicySettings(p *wire.Policy, settings []string) error {
 			return fmt.Errorf("%s: must be NAME=VALUE", setting)
 		case !known:
 			return config.Unknown(name, maps.Keys(fields))
+		case value == "" && name == "rule_exemptions":
+			p.RuleExemptions = []string{} // nil would keep them
+			continue
 		case value == "":
 			f.value.SetZero()
 			continue
@@ -221,7 +250,8 @@ func findOfficerMistake(officers []string) error {
 
 func describePolicyChanges(old, next *wire.Policy) (changes []string) {
 	value := func(f apiField) string {
-		if f.value.IsZero() && f.Type() != "bool" {
+		isEmptyList := f.value.Kind() == reflect.Slice && f.value.Len() == 0
+		if isEmptyList || (f.value.IsZero() && f.Type() != "bool") {
 			return "the default"
 		}
 		return term.Text(f.value)

@@ -113,6 +113,9 @@ func checkProposalMatchesRequest(c *cobra.Command, args []string, p *wire.Propos
 	if act == "retire-key" && args[0] == "authority" {
 		act, args = "retire-authority", nil
 	}
+	if slices.ContainsFunc(wanted, isExemptionLine) && act == "admit-client" {
+		return checkAdmissionWithExemption(p, wanted)
+	}
 	_, text, _ := strings.Cut(p.Text, "\nact: ")
 	hasUnquotedArgument := slices.Contains([]string{
 		"admit-node", "set-retention", "set-witnesses", "retire-key", "start-deleting", "prune-log", "keep-copies-from",
@@ -125,6 +128,10 @@ func checkProposalMatchesRequest(c *cobra.Command, args []string, p *wire.Propos
 	}
 	_, lines, _ := strings.Cut(strings.TrimSuffix(text, "\n"), "\n")
 	for line := range strings.SplitSeq(lines, "\n") {
+		if strings.HasPrefix(line, machine.ShutOutLinePrefix) { // it changes nothing
+			continue
+		}
+
 		name, value := parseProposalLine(line)
 		said, same := act == "set-policy" || act == "set-operators", false // all their lines are changes
 		for _, w := range wanted {

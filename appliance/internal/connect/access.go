@@ -26,7 +26,7 @@ type accessSettings struct {
 
 // openGate creates the gate that applies the access rules. Call it after createClusterClient and useDirectory.
 func (s *service) openGate() *access.Gate {
-	s.access.gate = &access.Gate{Cluster: s.cluster, Directory: s.directory, StripDomains: s.stripDomains}
+	s.access.gate = &access.Gate{Cluster: s.cluster, Directory: s.directory, StripDomains: s.names.StripDomains}
 	return s.access.gate
 }
 
@@ -151,10 +151,16 @@ func (s *service) listMissingFacts(list *wire.AccessRules) (missing []access.Mis
 
 func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failures []error) {
 	for _, fact := range s.listMissingFacts(list) {
-		if !fact.IsAddress {
-			failures = append(failures, fact)
-		} else {
+		if fact.IsHarmless {
 			s.log.Warn(fact.Error())
+		} else {
+			failures = append(failures, fact)
+		}
+	}
+	for _, a := range s.access.applications {
+		if skipped := a.ListSkippedRules(list); len(skipped) > 0 {
+			const text = "%q skips the rules %+q, because this client is exempt: see rule_exemptions in the policy"
+			s.log.Warn(fmt.Sprintf(text, a.Name, skipped))
 		}
 	}
 	for _, warning := range append(access.WarnOfMisspellings(list, s.access.applications), access.WarnOfHiddenRules(list.Rules)...) {

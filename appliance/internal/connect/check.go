@@ -229,13 +229,13 @@ func (s *service) tryServers(ctx context.Context) (trials []serverTrial, _ error
 		}
 		trials = append(trials, trial)
 	}
-	return trials, errors.Join(failures...)
+	return trials, errors.Join(append(failures, s.directory.CheckDetectedKind())...)
 }
 
 // tryName looks up a user in the directory and the cluster, for `check --name`.
 // For a user who exists but is rejected, it returns both the description and an error.
 func (s *service) tryName(ctx context.Context, name string) (*personTrial, error) {
-	p, err := s.directory.Find(ctx, name, s.stripDomains...)
+	p, err := s.directory.Find(ctx, name, s.names.StripDomains...)
 	if directory.RefusalOf(err) == "" && err != nil {
 		return nil, fmt.Errorf("ldap: %s", err.Error())
 	}

@@ -27,7 +27,7 @@ type CompanySettings struct {
 	// For each name of your choice, the distinguished name or the id of a group. Rules and all settings for groups take
 	// these names.
 	Groups map[string]string `toml:"groups"`
-	// The `rules` of the policy. Its `rule_clients` get the portals and the RADIUS servers, unless you list them.
+	// The `rules` of the policy.
 	Rules []config.Table `toml:"rules"`
 	// The applications of connectors outside the file, such as PAM's `sshd`. Rules may name them. Limits: 200.
 	OtherApplications []string `toml:"other_applications"`

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
@@ -144,9 +143,9 @@ func (s *service) explain(ctx context.Context, application access.Application, q
 		q.DraftPolicy(&policy)
 	}
 
-	request, account := access.Request{Application: application, Address: q.Address}, typed.StripDomain(q.Name, s.stripDomains)
+	request, account := access.Request{Application: application, Address: q.Address}, s.names.AccountOf(q.Name)
 	if s.directory != nil {
-		request.Person, account, err = s.directory.FindWithAccount(ctx, s.cluster, q.Name, s.stripDomains...)
+		request.Person, account, err = s.directory.FindWithAccount(ctx, s.cluster, q.Name, s.names.StripDomains...)
 	}
 	switch {
 	case directory.RefusalOf(err) != "" || errors.Is(err, directory.ErrNoGroup):

@@ -13,23 +13,32 @@ import (
 )
 
 // Draft returns the list that a tenant would have after a change that isn't signed yet. Each of its groups is a
-// directory.NormalGroup.
-type Draft func(stored wire.AccessRules) (*wire.AccessRules, error)
+// directory.NormalGroup. The exemptions are nil if they stay as they are.
+type Draft func(stored wire.AccessRules) (_ *wire.AccessRules, exemptions []string, _ error)
 
 // applyDraft returns the list that the cluster would give this connector.
 func (s *service) applyDraft(
 	ctx context.Context, draft Draft, stored *wire.AccessRules, application access.Application,
 ) (*wire.AccessRules, error) {
-	list, err := draft(*stored)
-	if err != nil || !application.NeedsNaming || slices.Equal(list.RuleClients, stored.RuleClients) {
+	list, exemptions, err := draft(*stored)
+	if err != nil || !application.CanBeExempt {
 		return list, err
 	}
 
 	identity, err := s.findOwnIdentity(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("finding this connector's name, to look for it in rule_clients: %w", err)
+		return nil, fmt.Errorf("finding this connector's name, to look for it in rule_exemptions: %w", err)
 	}
-	list.BindsCaller = slices.Contains(list.RuleClients, path.Base(identity))
+
+	name := path.Base(identity)
+	switch {
+	case slices.Contains(list.RuleClients, name):
+		list.BindsCaller = true
+	case exemptions != nil:
+		list.BindsCaller = !slices.Contains(exemptions, name)
+	case stored.Version == wire.NoRules: // without rules, the cluster doesn't say. Few clients are exempt then
+		list.BindsCaller = true
+	}
 	return list, nil
 }
 

@@ -3,6 +3,7 @@ package connect
 import (
 	"crypto/x509"
 
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/base/certfile"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -13,8 +14,8 @@ const maxBindPassword = 1024
 
 // ldapSettings is the table [ldap].
 type ldapSettings struct {
-	// The product. It sets `filter` and `account_attribute`, and turns on the product's own checks of accounts. Without
-	// it, the product is detected, but only for reading groups. Limits: `active-directory` or `openldap`.
+	// The product. It sets `filter` and `account_attribute`. `other` turns a product's own checks of accounts off.
+	// Default: detected. Limits: `active-directory`, `openldap` or `other`.
 	Kind string `toml:"kind" example:"\"active-directory\""`
 	// The servers, best first. `ldap://` uses StartTLS. Limits: 1 to 8, each `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`. Required.
 	URLs []string `toml:"urls" example:"[\"ldaps://ldap.acme.example\"]"`
@@ -27,7 +28,7 @@ type ldapSettings struct {
 	// The distinguished name under which users are searched for. Required.
 	BaseDN string `toml:"base_dn" example:"\"ou=people,dc=acme,dc=example\""`
 	// The LDAP filter that exactly one entry must match. Default: that of `kind`. Limits: it has `{name}`, for what the user typed;
-	// needed without `kind`.
+	// needed unless `kind` names a product.
 	Filter string `toml:"filter" example:"\"(uid={name})\""`
 	// The attribute that names the account. Default: the one that `filter` compares with the name; with only `kind`, the login.
 	AccountAttribute string `toml:"account_attribute"`
@@ -77,6 +78,7 @@ func readCAFile(report config.Report, path string) *x509.CertPool {
 // ClientFile is the TOML file of commands and of PAM.
 type ClientFile struct {
 	ClientConfig
+	nameSettings
 	// The directory in which PAM and `--by-login` look users up. PAM then rejects offboarded users, and anyone who
 	// isn't in it.
 	LDAP *ldapSettings `toml:"ldap"`
@@ -95,4 +97,17 @@ func ReadClientDirectory(path string) (*directory.Directory, error) {
 		d.RecordGroups()
 	}
 	return d, report.Err()
+}
+
+// ReadClientNameRules reads the settings for names of a ClientFile.
+func ReadClientNameRules(path string) (typed.NameRules, error) {
+	var file ClientFile
+	report, err := config.Decode(path, &file)
+	if err != nil {
+		return typed.NameRules{}, err
+	}
+
+	rules := typed.NameRules(file.nameSettings)
+	report.Add(rules.CheckDomains())
+	return rules, report.Err()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/connect/lemonldap"
@@ -33,6 +34,7 @@ type lemonLDAPSettings struct {
 	// The file with the password in the portal's URLs. Limits: one line of 16 to 253 bytes, mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
 	serviceSettings
+	nameSettings
 	// The portal sends the user's IP address in both calls, and they can't choose it.
 	// Otherwise, rules take it for unknown.
 	SendsAddress bool `toml:"sends_address"`
@@ -47,7 +49,8 @@ func openLemonLDAP(s *service, path string) (func(context.Context) error, error)
 	if err != nil {
 		return nil, err
 	}
-	people := cfg.LDAP.newDirectory(report)
+	people, names := cfg.LDAP.newDirectory(report), typed.NameRules(cfg.nameSettings)
+	report.Add(names.CheckDomains())
 	if err := report.Err(); err != nil {
 		return nil, err
 	}
@@ -66,30 +69,30 @@ func openLemonLDAP(s *service, path string) (func(context.Context) error, error)
 		return nil, err
 	}
 	handler := &lemonldap.Handler{Cluster: s.cluster, Secret: wire.NewSecret(string(secret.Reveal())), Service: cfg.Service, Log: s.log}
-	if people != nil {
-		handler.Directory = ldapForLemonLDAP{people, s.cluster}
-	}
 	s.useDirectory(people)
+	s.names = names
 	application := access.DescribeService(cfg.Service, cfg.SendsAddress)
 	s.access.applications = []access.Application{application}
-	handler.Access = accessForLemonLDAP{s.openGateForCodes(), application}
+	gate := s.openGateForCodes()
+	handler.Access = accessForLemonLDAP{gate, application}
+	handler.Directory = namesForLemonLDAP{gate, names}
 
 	loopback := &listener{address: cfg.Listen}
 	return func(ctx context.Context) error { return loopback.serve(ctx, s, handler) }, nil
 }
 
-// ldapForLemonLDAP is a lemonldap.Directory.
-type ldapForLemonLDAP struct {
-	directory *directory.Directory
-	cluster   *client.Client
+// namesForLemonLDAP is a lemonldap.Directory.
+type namesForLemonLDAP struct {
+	gate  *access.Gate
+	rules typed.NameRules
 }
 
-func (d ldapForLemonLDAP) Find(ctx context.Context, name string) (lemonldap.Person, error) {
-	person, account, err := d.directory.FindForSignIn(ctx, d.cluster, name)
+func (d namesForLemonLDAP) Find(ctx context.Context, name string) (lemonldap.Person, error) {
+	person, account, err := d.gate.FindAccount(ctx, name, d.rules)
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		return lemonldap.Person{Login: person.Login, Refused: string(refusal)}, nil
 	}
-	return lemonldap.Person{Account: account, Login: person.Login, Entry: person}, err
+	return lemonldap.Person{Account: account, Login: person.Login, Entry: person, IsListed: person.DN != ""}, err
 }
 
 // accessForLemonLDAP is a lemonldap.Access.

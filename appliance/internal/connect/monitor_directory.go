@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"context"
 	"strconv"
 	"sync"
 
@@ -33,11 +32,11 @@ const (
 // useDirectory adds a directory, unless it is nil, to the health check, the metrics and Try. stripDomains are for Trial.Name.
 // Call it after createClusterClient.
 func (s *service) useDirectory(d *directory.Directory, stripDomains ...string) {
+	s.names.StripDomains = stripDomains
 	if d != nil {
-		s.directory, s.stripDomains = d, stripDomains
+		s.directory = d
 		d.RecallGroupsFrom(s.config.Credentials)
 		s.addHealthCheck("directory", d.Ready)
-		s.addAdvisoryProbe(func(context.Context) []error { return d.WarnOfUnsetKind() })
 	}
 }
 
@@ -57,8 +56,8 @@ func (m *monitor) watchServers(d *directory.Directory) {
 	m.collectors = append(m.collectors, w.up, w.failures)
 
 	warnOfKind := sync.OnceFunc(func() {
-		for _, warning := range d.WarnOfUnsetKind() {
-			m.log.Warn(warning.Error())
+		if err := d.CheckDetectedKind(); err != nil {
+			m.log.Warn(err.Error())
 		}
 	})
 	d.Observe(func(status directory.ServerStatus) {

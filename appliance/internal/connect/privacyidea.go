@@ -84,12 +84,9 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 var pathSecretPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 func (s pluginSettings) newClient(report config.Report, others []privacyidea.Client) privacyidea.Client {
-	c := privacyidea.Client{Service: s.Service, DoubleEncoded: s.DoubleEncoded, StripDomains: s.StripDomains, LowerCase: s.LowerCase}
+	c := privacyidea.Client{Service: s.Service, DoubleEncoded: s.DoubleEncoded, NameRules: typed.NameRules(s.nameSettings)}
 	c.SendsAddress = s.SendsAddress
-	report.Add(s.checkService())
-	if err := typed.CheckDomains(c.StripDomains); err != nil {
-		report.Addf("strip_domains: %w", err)
-	}
+	report.Add(s.checkService(), c.CheckDomains())
 	for _, text := range s.Networks {
 		network, err := netip.ParsePrefix(text)
 		if err != nil || network != network.Masked() || network.Addr().Is4In6() {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/connect/radius"
 	"strongroom.internal/appliance/internal/people/access"
@@ -30,7 +31,8 @@ var RADIUS = Connector{
 	Short: "Answer RADIUS, for VPN gateways and older clients",
 	Long: `Runs a RADIUS server (UDP, PAP). User-Name is the account. The configuration says what User-Password contains: a code
 or an app password, the password with a code at its end, or the password alone: then the server asks for the code. With
-an [ldap] section, the server checks the password first. Without it, the gateway has to.
+an [ldap] section, the server checks the password first. Without it, the gateway has to, and
+gateway_checks_password has to say so.
 
 While the server can't reach the cluster or the directory, or the cluster rejects its key, it doesn't answer. Each request
 must have a Message-Authenticator, unless its gateway has require_message_authenticator = false.`,
@@ -54,6 +56,9 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 		stripDomains = append(stripDomains, gateway.StripDomains...)
 		application := cfg.applications[gateway.Network]
 		s.access.applications = append(s.access.applications, application)
+		if application.PasswordChecker != access.CheckedByConnector {
+			s.uncheckedPeers = append(s.uncheckedPeers, fmt.Sprintf("that %q checks the password", gateway.Service))
+		}
 	}
 	s.useDirectory(cfg.directory, stripDomains...)
 	if cfg.directory != nil && !slices.ContainsFunc(cfg.clients, canSignInWithLookup) {
@@ -88,8 +93,7 @@ func serveRadius(ctx context.Context, server *radius.Server, addresses []netip.A
 // radiusSettings is the TOML file of `strongroom connect radius`.
 type radiusSettings struct {
 	serviceConfig
-	// The UDP address of the server. Give one address, not all of the machine: gateways accept an answer only from the address that
-	// they asked. Limits: IP:PORT. Required.
+	// The UDP address of the server. With `0.0.0.0`, it listens on all addresses of the machine. Limits: IP:PORT. Required.
 	Listen string `toml:"listen" example:"\"192.0.2.10:1812\""`
 	// A second address, for gateways that send accounting to a port of its own. Limits: IP:PORT.
 	ListenAccounting *string `toml:"listen_accounting" example:"\"192.0.2.10:1813\""`
@@ -111,7 +115,8 @@ type radiusClientSettings struct {
 	// What users may type as their password. Limits: `challenge`, `password_and_code`, `code` or `app_password`; the last can be
 	// combined with `code` or with `password_and_code`. Required.
 	Accepts []string `toml:"accepts" example:"[\"code\", \"app_password\"]"`
-	// The gateway rejects a wrong password itself. The directory then only looks users up.
+	// The gateway rejects a wrong password itself. The directory then only looks users up. Limits: needed
+	// for `challenge` and `password_and_code` without `ldap`.
 	GatewayChecksPassword bool `toml:"gateway_checks_password"`
 	// With `password_and_code` and a directory: the length of a code that follows the password without a comma. Default: 6.
 	// Limits: 6, 7 or 8.
@@ -223,8 +228,7 @@ func (s radiusClientSettings) newClient(report config.Report, hasDirectory bool)
 		ChecksPassword: s.GatewayChecksPassword,
 		CodeDigits:     s.CodeDigits,
 		AllowUnsigned:  !s.RequireMessageAuthenticator,
-		StripDomains:   s.StripDomains,
-		LowerCase:      s.LowerCase,
+		NameRules:      typed.NameRules(s.nameSettings),
 		Attributes:     radius.Attributes{Class: s.Class, FilterID: s.FilterID},
 		Accounting:     s.AcknowledgeAccounting,
 		GroupList:      s.SendGroups.newGroupList(report.Table("send_groups"), hasDirectory),
@@ -255,7 +259,7 @@ func (s radiusClientSettings) newClient(report config.Report, hasDirectory bool)
 		key: "secret_file", path: s.SecretFile, what: "the secret shared with the client", least: radius.MinSecret, most: maxSharedSecret,
 	}.read(report)
 	if report.Count() == before { // otherwise, Validate would repeat those problems
-		report.Add(c.Validate())
+		report.Add(cmp.Or(c.Validate(), c.RequirePasswordCheck(hasDirectory)))
 	}
 	return c
 }

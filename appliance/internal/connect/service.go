@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -40,7 +41,7 @@ type service struct {
 	access   accessSettings
 
 	directory      *directory.Directory // nil without [ldap]
-	stripDomains   []string
+	names          typed.NameRules
 	advisoryProbes []func(context.Context) []error
 	requiredProbe  func(context.Context) error      // Try fails unless it passes; nil: there is none
 	tryPortal      func(Trial) (PortalTrial, error) // nil for other connectors

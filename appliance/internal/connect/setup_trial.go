@@ -52,8 +52,8 @@ func (k Connector) TryForSetup(ctx context.Context, path string, skips SetupSkip
 				trial.Warnings = append(trial.Warnings, fmt.Sprintf("ldap: %s: %v", server.Address, server.Slowness))
 			}
 		}
-		for _, warning := range people.WarnOfUnsetKind() {
-			trial.Warnings = append(trial.Warnings, warning.Error())
+		if err := people.CheckDetectedKind(); err != nil {
+			return trial, err
 		}
 	}
 	if skips.Mail {

@@ -96,7 +96,7 @@ func (d *Desk) isHTTPS() bool { return strings.HasPrefix(d.URL, "https:") }
 func (d *Desk) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
 	defer cancel()
-	ctx = client.WithRules(ctx, wire.RulesExempt) // no access rule holds here, even if rule_clients lists the desk
+	ctx = client.WithRules(ctx, wire.RulesExempt) // no access rule holds here
 
 	if d.isHTTPS() {
 		w.Header().Set("Strict-Transport-Security", "max-age=31536000")

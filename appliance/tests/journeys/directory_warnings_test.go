@@ -16,7 +16,7 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-func TestConnectorWarnsOfAnUnsetKindAndADamagedGroupsFile(t *testing.T) {
+func TestConnectorWarnsOfADamagedGroupsFile(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{Company: true})
 	credentials := s.Node.IssueCredentials("tenant/" + site.Tenant + "/enroller/directory")
@@ -24,8 +24,7 @@ func TestConnectorWarnsOfAnUnsetKindAndADamagedGroupsFile(t *testing.T) {
 		s.Node.Address, credentials, s.Directory.AddGroup("Staff", "ann"), s.LDAPTable())
 	path := rig.Write(t, filepath.Join(t.TempDir(), "directory.toml"), settings)
 
-	kind := fmt.Sprintf("kind = %q", s.Directory.Kind)
-	warnings := []string{"set " + kind, directory.GroupsFile}
+	warnings := []string{directory.GroupsFile}
 	expectWarnings := func(want bool) {
 		t.Helper()
 		var log strings.Builder
@@ -37,19 +36,13 @@ func TestConnectorWarnsOfAnUnsetKindAndADamagedGroupsFile(t *testing.T) {
 				t.Errorf("the check says %q: %t\n%s", warning, !want, &log)
 			}
 		}
-
-		trial, err := connect.Directory.TryForSetup(t.Context(), path, connect.SetupSkips{})
-		if err != nil || strings.Contains(fmt.Sprint(trial.Warnings), kind) != want {
-			t.Fatalf("the trial of apply warns of %q: %v", trial.Warnings, err)
-		}
 	}
 	expectWarnings(false)
 
-	rig.Write(t, path, strings.Replace(settings, kind, `filter = "(cn={name})"`, 1))
 	rig.Write(t, filepath.Join(string(credentials), directory.GroupsFile), "{damaged")
 	expectWarnings(true)
 
-	// The service logs both, although it replaces the file first.
+	// The service logs it, although it replaces the file first.
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	rig.Check(t, err)
 	defer log.Close()

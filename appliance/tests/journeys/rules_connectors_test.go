@@ -221,12 +221,12 @@ func TestRulesHoldAtPAMPrivacyIDEAAndLemonLDAP(t *testing.T) {
 
 	named := []string{"sso", "login", "plugin"}
 	for _, c := range []struct {
-		rule            wire.Rule
-		isListed, opens bool
+		rule           wire.Rule
+		isBound, opens bool
 	}{
 		{wire.Rule{Name: "named", Applications: named, Deny: true}, false, false},
 		{wire.Rule{Name: "unnamed", Deny: true}, false, true},
-		{wire.Rule{Name: "listed", Deny: true}, true, false},
+		{wire.Rule{Name: "general", Deny: true}, true, false},
 		{wire.Rule{Name: "elsewhere", Applications: []string{"vpn"}, Deny: true}, true, true},
 		{wire.Rule{Name: "keys", Applications: named, Methods: []string{wire.MethodPasskey}}, false, false},
 		{wire.Rule{Name: "backup", Applications: named, Methods: []string{wire.MethodBackupCode}}, false, false},
@@ -236,8 +236,8 @@ func TestRulesHoldAtPAMPrivacyIDEAAndLemonLDAP(t *testing.T) {
 		{wire.Rule{Name: "own", Applications: named, Groups: []string{"Own"}, Deny: true}, false, false},
 		{wire.Rule{Name: "other", Applications: named, Groups: []string{"Other"}, Deny: true}, false, true},
 	} {
-		if s.Policy.RuleClients = nil; c.isListed {
-			s.Policy.RuleClients = []string{"lemonldap", "pam", "privacyidea"}
+		if s.Policy.RuleExemptions = []string{}; !c.isBound {
+			s.Policy.RuleExemptions = []string{"lemonldap", "pam", "privacyidea"}
 		}
 		s.SetRules(c.rule)
 		for _, way := range ways {
@@ -263,24 +263,61 @@ func TestRulesHoldAtPAMPrivacyIDEAAndLemonLDAP(t *testing.T) {
 	expectCheckToSay(s, connect.LemonLDAP, `the rule other holds for everybody at "sso"`)
 }
 
-func TestExplainFollowsTheRuleClientsOfADraft(t *testing.T) {
+func TestExplainFollowsTheExemptionsOfADraft(t *testing.T) {
 	t.Parallel()
 	s := site.StartWithRules(t, site.Config{})
 	s.EnrolApp(s.InviteWithID("ann"))
 	pam := describePAM(s, s.LDAPTable())
 
 	for stored, drafted := range map[string]string{"pam": "other", "other": "pam"} {
-		s.Policy.RuleClients = []string{stored}
+		s.Policy.RuleExemptions = []string{stored}
 		s.SetRules(wire.Rule{Name: "nobody", Deny: true})
 		question := connect.Question{Name: "ann", Application: "login"}
-		question.Draft = func(list wire.AccessRules) (*wire.AccessRules, error) {
-			list.RuleClients = []string{drafted}
-			return &list, nil
+		question.Draft = func(list wire.AccessRules) (*wire.AccessRules, []string, error) {
+			return &list, []string{drafted}, nil
 		}
 
 		e, err := s.OpenExplainer(pam).Explain(t.Context(), question)
-		if err != nil || e.GetsIn != (drafted != "pam") {
+		if err != nil || e.GetsIn != (drafted == "pam") {
 			t.Errorf("with %s in the draft: %+v, %v", drafted, e, err)
+		}
+	}
+}
+
+func TestCheckNamesTheRulesThatAnExemptClientSkips(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRules(t, site.Config{})
+	s.Policy.RuleExemptions = []string{"pam"}
+	s.SetRules(wire.Rule{Name: "nobody", Deny: true})
+
+	expectCheckToSay(s, describePAM(s, ""), `"login" skips the rules ["nobody"]`)
+}
+
+func TestFrontEndThatIgnoresRulesNeedsAnExemption(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRules(t, site.Config{})
+	s.EnrolApp(s.InviteWithID("ann"))
+	web := s.Node.NewClient("tenant/" + site.Tenant + "/frontend/shop")
+	denial := wire.Rule{Name: "no-vpn", Applications: []string{"vpn"}, Deny: true}
+	trial := denial
+	trial.ReportOnly = true
+
+	for _, c := range []struct {
+		name       string
+		rule       wire.Rule
+		exemptions []string
+		problem    string
+	}{
+		{"a rule that only reports", trial, nil, ""},
+		{"a rule", denial, nil, "rules-ignored"},
+		{"its exemption", denial, []string{"shop"}, ""},
+		{"a policy that names no exemptions", denial, nil, ""},
+		{"an empty list", denial, []string{}, "rules-ignored"},
+	} {
+		s.Policy.RuleExemptions = c.exemptions
+		s.SetRules(c.rule)
+		if _, err := web.BeginSignIn(t.Context(), "ann", rig.NewMac); wire.ProblemName(err) != c.problem {
+			t.Errorf("after %s: %v", c.name, err)
 		}
 	}
 }

@@ -125,6 +125,7 @@ func TestRulesRefuseOnlyTheClientsThatTheyBind(t *testing.T) {
 	t.Parallel()
 	s := site.StartWithRules(t, site.Config{})
 	app, _ := s.EnrolApp(s.InviteWithID("ann"))
+	s.Policy.RuleExemptions = []string{"shop"}
 	s.SetRules(wire.Rule{Name: "closed", Deny: true})
 	old := s.Node.NewClient("tenant/" + site.Tenant + "/verifier/radius")
 	code := wire.Verification{Code: wire.NewSecret(app.NextCode())}
@@ -136,8 +137,9 @@ func TestRulesRefuseOnlyTheClientsThatTheyBind(t *testing.T) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	if answer, err := s.Frontend.Verify(t.Context(), "ann", code); err != nil || answer.Outcome != wire.Accepted {
-		t.Errorf("another front-end gets %+v, %v", answer, err)
+	exempt := s.Node.NewClient("tenant/" + site.Tenant + "/frontend/shop")
+	if answer, err := exempt.Verify(t.Context(), "ann", code); err != nil || answer.Outcome != wire.Accepted {
+		t.Errorf("an exempt front-end gets %+v, %v", answer, err)
 	}
 }
 

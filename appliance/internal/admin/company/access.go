@@ -8,12 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/machine"
 )
 
 // unresolvedGroup stands for the id of a group that nobody has looked up yet. Only checks and plans have it.
@@ -176,32 +179,45 @@ func (r *run) resolveGroups(ctx context.Context) (map[string]string, error) {
 	return ids, nil
 }
 
-// bindClients has the rules bind the portals and the RADIUS servers. A client stays bound when it leaves the file.
-func (r *run) bindClients(policy *wire.Policy) {
-	if len(policy.Rules) == 0 {
-		if r.settings.Policy["rule_clients"] == nil {
-			// Otherwise, rules that come back wouldn't bind those outside the file.
-			policy.RuleClients = r.has.tenant.Policy.RuleClients
-		}
+// listOwnRuleClients puts the file's connectors that sign users in into rule_clients, so that none of them stays exempt,
+// or is named as one that the rules may shut out. A client stays listed when it leaves the file.
+func (r *run) listOwnRuleClients(policy *wire.Policy) {
+	if r.settings.Policy["rule_clients"] != nil {
 		return
 	}
-	if r.settings.Policy["rule_clients"] == nil {
-		policy.RuleClients = slices.DeleteFunc(slices.Clone(r.has.tenant.Policy.RuleClients), func(name string) bool {
-			return !slices.ContainsFunc(r.has.listTenantClients(), func(c wire.Client) bool { return path.Base(c.Identity) == name })
-		})
-		for _, key := range r.listKeys(r.instances.listEntrances()) {
-			if name := path.Base(r.has.identityOf(key)); !slices.Contains(policy.RuleClients, name) {
-				policy.RuleClients = append(policy.RuleClients, name)
-			}
+	policy.RuleClients = r.has.tenant.Policy.RuleClients
+	if len(policy.Rules) == 0 {
+		return
+	}
+
+	existing := r.has.listSignInClients()
+	policy.RuleClients = slices.DeleteFunc(slices.Clone(policy.RuleClients), func(name string) bool {
+		return !slices.Contains(existing, name)
+	})
+	for _, key := range r.listKeys(slices.Concat(r.instances.listEntrances(), r.instances.of(deskPart))) {
+		name := path.Base(r.has.identityOf(key))
+		if key.Role != "helpdesk" && !slices.Contains(policy.RuleClients, name) {
+			policy.RuleClients = append(policy.RuleClients, name)
 		}
 	}
-	for _, identity := range r.has.listOtherClients(r.listKeys(r.instances.of(deskPart))) {
-		if role := path.Base(path.Dir(identity)); (role == roleFrontend || role == "verifier") && !slices.Contains(policy.RuleClients, path.Base(identity)) {
-			r.Say("warning: %s isn't in rule_clients. "+
-				"PAM, privacyIDEA and LemonLDAP then obey only the rules that name "+
-				"their service, and the cluster lets other programs ignore all. Before you list it, upgrade it, and "+
-				"run its check. A program that doesn't apply rules would be refused", identity)
-		}
+}
+
+// listSignInClients returns the names of the tenant's clients that can sign users in, also of suspended ones.
+func (has present) listSignInClients() []string {
+	var identities []string
+	for _, c := range has.clients {
+		identities = append(identities, c.Identity)
+	}
+	return machine.ListSignInClients(has.tenant.Name, identities)
+}
+
+// warnOfExemptions names the clients that skip a rule of the next policy, and those that it may shut out.
+func (p *plan) warnOfExemptions(has present, before, after account.AccessPolicy) {
+	if found := api.FindRuleExemption(has.tenant.Name, after, has.listOtherClients(nil), has.level); found != nil {
+		p.warnings = append(p.warnings, policyfile.DescribeExemption(*found))
+	}
+	if has.level >= account.LevelRuleExemptions {
+		p.warnings = append(p.warnings, policyfile.WarnOfShutOutClients(before, after, has.listSignInClients())...)
 	}
 }
 

@@ -13,7 +13,7 @@ func TestFileWithoutRulesKeepsTheBoundClients(t *testing.T) {
 	r := &run{Company: &Company{}, has: present{tenant: &wire.Tenant{Policy: wire.Policy{RuleClients: bound}}}}
 
 	var next wire.Policy
-	if r.bindClients(&next); !slices.Equal(next.RuleClients, bound) {
+	if r.listOwnRuleClients(&next); !slices.Equal(next.RuleClients, bound) {
 		t.Errorf("rule_clients is %q", next.RuleClients)
 	}
 }

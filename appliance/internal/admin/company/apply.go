@@ -175,7 +175,7 @@ func (a *Apply) choosePolicy(ctx context.Context) (err error) {
 	if policy.Groups, err = r.resolveGroups(ctx); err != nil {
 		return err
 	}
-	r.bindClients(&policy)
+	r.listOwnRuleClients(&policy)
 	if err := a.chooseWaiver(ctx, &policy); err != nil {
 		return err
 	}

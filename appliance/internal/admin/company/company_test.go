@@ -98,8 +98,8 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 func TestRulesWithSurprisingEffectsGetWarnings(t *testing.T) {
 	const away, deny = "{ name = 'away', except_networks = ['192.0.2.0/24'], remember_days = 1 }", "{ name = 'no', applications = ['git'], deny = true }"
 	for rules, want := range map[string][]string{
-		away + ", " + deny:                      {"lacks sends_address", `"no" doesn't hold where the milder rule "away"`},
-		deny + ", " + away:                      {"lacks sends_address"},
+		away + ", " + deny:                      {"set sends_address", `"no" doesn't hold where the milder rule "away"`},
+		deny + ", " + away:                      {"set sends_address"},
 		"{ name = 'a', methods = ['passkey'] }": {`closes "My account"`, `out of "vpn"`},
 		"{ name = 'a', methods = ['passkey'], applications = ['wiki'] }, " + deny: nil,
 	} {

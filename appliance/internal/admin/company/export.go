@@ -212,7 +212,10 @@ func (c *Company) exportPolicy(policy wire.Policy) {
 		setDefault(values, "rule_clients", []any{})
 	}
 	maps.Copy(file, pickKeys(values, "groups", "rules"))
-	maps.DeleteFunc(values, func(key string, _ any) bool { return key == "officers" || misplacedKeys[key] != "" })
+	maps.DeleteFunc(values, func(key string, _ any) bool {
+		// If the file named the exemptions, apply would remove those that an admission adds later.
+		return key == "officers" || key == "rule_exemptions" || misplacedKeys[key] != ""
+	})
 	file["policy"] = values
 	for _, o := range parseOfficers(policy.Officers) {
 		setDefault(file, "officers", table{})

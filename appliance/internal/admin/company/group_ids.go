@@ -32,8 +32,9 @@ func (r *run) findGroupIDs(ctx context.Context, in *instance) (map[string]string
 			idsInPolicy[dn] = r.has.tenant.Policy.Groups[name]
 		}
 	}
-	// Without kind, bind_dn needn't have the right to search for ids.
-	if len(idsInPolicy) == 0 || stringAt(tableAt(in.settings, "ldap"), "kind") == "" {
+	// Unless kind names a product, bind_dn needn't have the right to search for ids.
+	kind := directory.Kind(stringAt(tableAt(in.settings, "ldap"), "kind"))
+	if len(idsInPolicy) == 0 || kind == "" || kind == directory.Other {
 		return nil, nil
 	}
 

@@ -140,13 +140,20 @@ func (a *Apply) guardOutsiders(result *Result) {
 	}
 }
 
-// guardRuleClients demands --open for each client that leaves rule_clients. A suspended one may be reopened later.
+// guardRuleClients demands --open for each client that leaves rule_clients, or becomes exempt. A suspended one may be reopened later.
 func (a *Apply) guardRuleClients(result *Result) {
 	change, clients := a.run.comparePolicies(), a.run.has.listTenantClients()
 	for _, name := range change.old.RuleClients {
 		exists := slices.ContainsFunc(clients, func(c wire.Client) bool { return path.Base(c.Identity) == name })
 		if exists && !slices.Contains(change.next.RuleClients, name) {
 			result.addChange("cluster: OPEN %s: it leaves rule_clients, so it may ignore rules", name)
+			a.needDoor(name, result)
+		}
+	}
+
+	for _, name := range change.next.RuleExemptions {
+		if !slices.Contains(change.old.RuleExemptions, name) && len(change.old.Rules) > 0 {
+			result.addChange("cluster: OPEN %s: it becomes exempt, so it may ignore rules", name)
 			a.needDoor(name, result)
 		}
 	}

@@ -98,6 +98,7 @@ func (p *plan) planPolicy(policy wire.Policy, has present) error {
 		return err
 	}
 	p.warnings = append(p.warnings, policyfile.Warnings(policy)...)
+	p.warnOfExemptions(has, before.AccessPolicy, after.AccessPolicy)
 
 	changes := machine.Changes(before, after)
 	if len(changes) == 0 {
@@ -206,7 +207,7 @@ func (has present) listOtherClients(keys []wire.SetupClient) (identities []strin
 }
 
 // variableLine matches the lines whose values the cluster chooses.
-var variableLine = regexp.MustCompile(`^(renew until|present key|version|secret): `)
+var variableLine = regexp.MustCompile(`^((renew until|present key|version|secret): |` + machine.ShutOutLinePrefix + `)`)
 
 // matches reports whether a proposal does what the plan says, and nothing else.
 func (p *plan) matches(proposal *wire.Proposal) bool {

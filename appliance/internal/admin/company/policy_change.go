@@ -28,10 +28,12 @@ func (c policyChange) mayLoosenRules() bool {
 	return slices.ContainsFunc(names, c.mayOpenByRules)
 }
 
-// mayOpenByBinding reports whether a client joins rule_clients, and a rule for all applications may then match before
+// mayOpenByBinding reports whether a client stops being exempt, and a rule for all applications may then match before
 // one that names its service.
 func (c policyChange) mayOpenByBinding(client string) bool {
-	if slices.Contains(c.old.RuleClients, client) || !slices.Contains(c.next.RuleClients, client) {
+	isListed := !slices.Contains(c.old.RuleClients, client) && slices.Contains(c.next.RuleClients, client)
+	losesExemption := slices.Contains(c.old.RuleExemptions, client) && !slices.Contains(c.next.RuleExemptions, client)
+	if !isListed && !losesExemption {
 		return false
 	}
 

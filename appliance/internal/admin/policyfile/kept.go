@@ -20,6 +20,9 @@ func WithoutIdleSettings(present wire.Policy) wire.Policy {
 // KeepUnnamed adds to a wanted policy the present settings that don't return to a default when they are left out. The
 // two policies then differ only in what would change.
 func KeepUnnamed(present, wanted wire.Policy) wire.Policy {
+	if wanted.RuleExemptions == nil {
+		wanted.RuleExemptions = present.RuleExemptions
+	}
 	if !keepsSettings(present) {
 		wanted.EnforceStepUps = wanted.EnforceStepUps || present.EnforceStepUps
 		wanted.SignedStepUps = wanted.SignedStepUps || present.SignedStepUps

@@ -189,7 +189,11 @@ var tenantSettings = []Setting{
 	},
 	{
 		Name: "rule_clients", Weaker: IfRemoved, Access: MayOpenByRules,
-		Risk: "more clients may ignore the access rules",
+		Risk: "these clients may ignore the access rules if they are exempt, as all are below feature level 10",
+	},
+	{
+		Name: "rule_exemptions", Weaker: IfAdded, Access: MayOpenByRules,
+		Risk: "these clients may skip access rules. The upgrade to feature level 10 lists those that already could",
 	},
 	{
 		Name: "enrol_until", Weaker: IfLater, Access: MayOpenByRules,

@@ -116,6 +116,7 @@ func TestOneOperatorCanWithdrawEachPermission(t *testing.T) {
 		"passkey_origins":       locksOut,
 		"case_sensitive_names":  locksOut,
 		"groups_may_be_empty":   locksOut,
+		"rule_exemptions":       locksOut,
 		"rules.before":          locksOut,
 		"rules.report_only":     locksOut,
 		"rules.methods":         locksOut,

@@ -51,12 +51,16 @@ type Person struct {
 	Login   string // for the log; empty if the name is unknown
 	Refused string // the reason of a refusal, for the log
 	Entry   any    // whatever else the Directory has found, for Access
+
+	IsListed bool // a directory has found the person, so Account is theirs even if it was renamed
 }
 
 type request struct {
 	User    string      `json:"user"`
 	Code    wire.Secret `json:"code"`
 	Address string      `json:"address"`
+
+	isListed bool // see Person
 }
 
 const maxRequest = 4 << 10
@@ -114,6 +118,7 @@ func (h *Handler) decideForPerson(ctx context.Context, q request, decide func(co
 		h.Log.Info("refused", "why", person.Refused, "login", person.Login)
 		return false, nil
 	}
+	q.isListed = person.IsListed
 	return decide(ctx, q)
 }
 
@@ -122,7 +127,7 @@ func (h *Handler) beginSignIn(ctx context.Context, q request) (bool, error) {
 	signIn, err := h.Cluster.AskForCode(ctx, who)
 	if err == nil && client.TakesNoCode(signIn) {
 		h.Cluster.LogRefusal(ctx, who, wire.RefusalNoMethod)
-		h.Log.Info("refused", "why", "the account doesn't exist, or it, its tenant or an access rule doesn't allow codes")
+		h.Log.Info("refused", "why", h.Cluster.ExplainNoCode(ctx, q.User))
 		return false, nil
 	}
 	return err == nil, err
@@ -146,11 +151,11 @@ func (h *Handler) verifyCode(ctx context.Context, q request) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if answer.Renamed && h.Directory == nil {
+	if answer.Renamed && !q.isListed {
 		h.Log.Info("refused", "why", client.RenamedReason, "entry", answer.Entry)
 		return false, nil
 	}
-	h.Log.Info("verified", "outcome", answer.Outcome, "entry", answer.Entry)
+	h.Log.Info("verified", "outcome", h.Cluster.ExplainOutcome(ctx, q.User, answer.Outcome), "entry", answer.Entry)
 	return answer.Outcome == wire.Accepted, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
 	"slices"
@@ -49,8 +50,10 @@ type Login struct {
 	Connect func() (*client.Client, error)
 	// ReadDirectory returns the directory in which Account is looked up as a login. It and its result may be nil.
 	ReadDirectory func() (*directory.Directory, error)
+	// ReadNameRules returns how Account becomes the name of an account. It may be nil.
+	ReadNameRules func() (typed.NameRules, error)
 
-	typedName string               // for messages: with a directory, Account becomes the name of the person's account
+	typedName string               // for messages: Account becomes the name of the person's account
 	directory *directory.Directory // nil without one
 	person    directory.Person     // as it has found them
 
@@ -59,7 +62,8 @@ type Login struct {
 
 // DescribeService describes a PAM service for access rules. The person's address is the item PAM_RHOST.
 func DescribeService(name string) access.Application {
-	application := access.DescribeService(name, true)
+	isLocal := slices.Contains([]string{"sudo", "sudo-i", "su", "su-l"}, name)
+	application := access.DescribeService(name, !isLocal)
 	application.Methods = append([]string{wire.MethodAppPassword}, application.Methods...)
 	return application
 }
@@ -139,6 +143,9 @@ func verdictLine(err error) string {
 // authenticate asks the user for a second factor and verifies it. It returns nil only if the cluster accepts the user.
 func (l *Login) authenticate(ctx context.Context) error {
 	cluster, err := l.Connect()
+	if errors.Is(err, fs.ErrPermission) {
+		return errors.New("this machine's key can't be read: the service has to run as root")
+	}
 	if err != nil {
 		return err
 	}
@@ -159,8 +166,8 @@ func (l *Login) authenticate(ctx context.Context) error {
 		return textRequest{signIn}
 	}
 	why := "the text has a form that isn't accepted here"
-	if text.IsZero() { // pam_strongroom.so passes on nothing beyond its MAX_TEXT
-		why = "the text is missing, has a line break, or is longer than 1,024 bytes"
+	if text.IsZero() { // pam_strongroom.so logs why it has withheld a text
+		why = "no code has arrived"
 	}
 	// People also type their password here by mistake. It doesn't leave the machine.
 	if proof, ok := l.parseProof(text); ok {
@@ -173,7 +180,10 @@ func (l *Login) authenticate(ctx context.Context) error {
 		if err != nil || answer.Outcome == wire.Accepted {
 			return err
 		}
-		why = "the outcome is " + answer.Outcome
+		why = cluster.ExplainOutcome(ctx, l.Account, answer.Outcome)
+		if why == answer.Outcome {
+			why = "the outcome is " + why
+		}
 	}
 	if signIn != "" {
 		_ = cluster.CancelSignIn(ctx, l.Account, signIn) // the next try begins another one
@@ -184,31 +194,33 @@ func (l *Login) authenticate(ctx context.Context) error {
 // errNoDirectory lets the module tell an outage from a refusal.
 var errNoDirectory = errors.New("the directory could not be asked")
 
-// findAccount replaces the login by its person's account, if there is a directory. Somebody whom it refuses is still asked for a code.
+// findAccount replaces the login by its person's account. Somebody whom the directory refuses is still asked for a code.
 // Otherwise, the prompt would tell a stranger who works here.
-func (l *Login) findAccount(ctx context.Context, cluster *client.Client) error {
-	if l.ReadDirectory == nil {
-		return nil
+func (l *Login) findAccount(ctx context.Context, cluster *client.Client) (err error) {
+	var rules typed.NameRules
+	if l.ReadNameRules != nil {
+		if rules, err = l.ReadNameRules(); err != nil {
+			return err
+		}
 	}
-	people, err := l.ReadDirectory()
-	if people == nil || err != nil {
-		return err
+	if l.ReadDirectory != nil {
+		if l.directory, err = l.ReadDirectory(); err != nil {
+			return err
+		}
 	}
-	people.DeferGroups()
-	person, err := people.Find(ctx, l.Account)
-	if err != nil && directory.RefusalOf(err) == "" {
-		return explainDirectoryFailure(err)
+	if l.directory != nil {
+		l.directory.DeferGroups()
 	}
 
-	people.ReportIfDisabled(ctx, cluster, person, err)
-	if err == nil {
-		l.Account, err = person.FindAccountAndReport(ctx, cluster)
-	}
+	gate := &access.Gate{Cluster: cluster, Directory: l.directory}
+	l.person, l.Account, err = gate.FindAccount(ctx, l.typedName, rules)
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		l.promptForCode("")
 		return l.refuse(string(refusal))
 	}
-	l.directory, l.person = people, person
+	if err != nil && l.person.DN == "" { // otherwise, it is the cluster's error
+		return explainDirectoryFailure(err)
+	}
 	return err
 }
 
@@ -269,8 +281,7 @@ func (l *Login) openSignIn(ctx context.Context, cluster *client.Client) (id, exp
 	}
 	if client.TakesNoCode(x) {
 		cluster.LogRefusal(ctx, l.Prompt, wire.RefusalNoMethod)
-		return "", "", l.refuse("the account or its tenant takes only passkeys, or there is no such account, " +
-			"or a rule refuses its codes")
+		return "", "", l.refuse(cluster.ExplainNoCode(ctx, l.Account))
 	}
 	return x.ID, client.ExplainDevices(x, text), nil
 }

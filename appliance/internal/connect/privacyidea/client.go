@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/people/access"
 )
 
@@ -23,10 +24,8 @@ type Client struct {
 	// DoubleEncoded says that the plugin URL-encodes each value twice, as the Java client does. It can't be guessed from a
 	// request: a%40b is a name too.
 	DoubleEncoded bool
-	// StripDomains are removed from names, as for RADIUS. They are also the realms that the plugin may send.
-	StripDomains []string
-	// LowerCase puts the names of accounts into lower case.
-	LowerCase bool
+	// The StripDomains are also the realms that the plugin may send.
+	typed.NameRules
 	// SendsAddress says that access rules can rely on the address in a request.
 	SendsAddress bool
 }

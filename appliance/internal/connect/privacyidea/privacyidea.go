@@ -21,6 +21,7 @@
 package privacyidea
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -140,9 +141,9 @@ func (x *exchange) admitPerson(ctx context.Context, gate *access.Gate) (context.
 	}
 
 	x.hasMethodRules = x.from.DescribeApplication().HasMethodRules(list)
-	account := x.account
+	var account string
+	x.person, account, err = gate.FindAccount(ctx, x.name, x.from.NameRules)
 	if gate.Directory != nil {
-		x.person, account, err = gate.Directory.FindForSignIn(ctx, x.cluster, x.name, x.from.StripDomains...)
 		x.account = strings.ToLower(strings.TrimSpace(x.account)) // for refuseSilently: the directory ignores these too
 	}
 	if x.person.Login != "" {
@@ -188,8 +189,8 @@ func (x exchange) beginSignIn(ctx context.Context, preface string) reply {
 		if x.refusal == "" {
 			x.cluster.LogRefusal(ctx, who, wire.RefusalNoMethod)
 		}
-		x.log.Info(reject, "why", "the account or its tenant takes no code, or there is no such account",
-			"entry", signIn.Entry)
+		why := x.cluster.ExplainNoCode(ctx, x.account)
+		x.log.Info(reject, "why", cmp.Or(x.refusal, why), "entry", signIn.Entry)
 		return reply{authentication: reject, message: "Only a passkey signs this name in, and passkeys don't work here. Check the name, or ask your help desk."}
 	}
 	x.log.Info(challenge, "entry", signIn.Entry)
@@ -239,12 +240,7 @@ func (x exchange) verifyCode(ctx context.Context) reply {
 		x.log.Info(reject, "why", client.RenamedReason, "entry", answer.Entry)
 		return replyToOutcome("")
 	}
-	r, why := replyToOutcome(answer.Outcome), answer.Outcome
-	if why == wire.Wrong {
-		if _, err := x.cluster.GetAccount(ctx, x.account); isNotFound(err) { // only the log learns it
-			why = "no such account (see strip_domains, lower_case and double_encoded)"
-		}
-	}
+	r, why := replyToOutcome(answer.Outcome), x.cluster.ExplainOutcome(ctx, x.account, answer.Outcome)
 	x.log.Info(r.authentication, "why", why, "entry", answer.Entry)
 	return r
 }

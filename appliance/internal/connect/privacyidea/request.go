@@ -10,7 +10,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 )
 
@@ -51,13 +50,10 @@ func readRequest(r *http.Request, from Client) (request, error) {
 		}
 	}
 	q := request{
-		name: form["user"], account: typed.StripDomain(form["user"], from.StripDomains), pass: wire.NewSecret(form["pass"]),
+		name: form["user"], account: from.AccountOf(form["user"]), pass: wire.NewSecret(form["pass"]),
 		transaction: cmp.Or(form["transaction_id"], form["state"]), address: cmp.Or(form["client"], form["clientip"]),
 	}
-	isText := utf8.ValidString(q.account)
-	if from.LowerCase {
-		q.account = strings.ToLower(q.account)
-	}
+	isText := utf8.ValidString(q.name)
 	switch realm := form["realm"]; {
 	case !isText || q.account == "" || len(q.account) > wire.MaxAccountName:
 		return request{}, fmt.Errorf("the request's form must have the field user, with 1 to %d bytes in UTF-8",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/people/access"
 
 	"strongroom.internal/api/wire"
@@ -26,7 +27,8 @@ func post(path, contentType, body string) *http.Request {
 }
 
 func TestARequestNamesOneAccount(t *testing.T) {
-	plain, java, windows := Client{}, Client{DoubleEncoded: true}, Client{StripDomains: []string{"ACME", "acme.example"}, LowerCase: true}
+	rules := typed.NameRules{StripDomains: []string{"ACME", "acme.example"}, LowerCase: true}
+	plain, java, windows := Client{}, Client{DoubleEncoded: true}, Client{NameRules: rules}
 	for _, c := range []struct {
 		from             Client
 		body, want, fail string
@@ -98,7 +100,7 @@ func FuzzReadRequest(f *testing.F) {
 	f.Add(urlEncoded, "user=a%2540b&pass=1&state=x", true)
 	f.Add("multipart/form-data; boundary=b", "--b\r\nContent-Disposition: form-data; name=\"user\"\r\n\r\nann\r\n--b--\r\n", false)
 	f.Fuzz(func(t *testing.T, contentType, body string, twice bool) {
-		q, err := readRequest(post("/", contentType, body[:min(len(body), maxBody)]), Client{DoubleEncoded: twice, LowerCase: true})
+		q, err := readRequest(post("/", contentType, body[:min(len(body), maxBody)]), Client{DoubleEncoded: twice, NameRules: typed.NameRules{LowerCase: true}})
 		if err == nil && (q.account == "" || len(q.account) > wire.MaxAccountName || !utf8.ValidString(q.account) || len(q.transaction) > maxTransaction) {
 			t.Errorf("read %+v", q)
 		}

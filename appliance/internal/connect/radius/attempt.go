@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"net/netip"
@@ -30,6 +31,8 @@ type attempt struct {
 	typed     wire.Secret
 	address   string // the IP address of the person; empty if the gateway doesn't send it
 	signIn    string // the sign-in that the person was challenged for; empty without a challenge
+
+	hasSecondField bool // the code was typed in a field of its own
 }
 
 // Why a request is no attempt. They quote nothing of it.
@@ -47,7 +50,7 @@ var (
 func parseAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
 	rawName, names := findAttribute(p, rfc2865.UserName_Type)
 	name, isText := from.Encoding.decode(rawName)
-	if a.name = from.stripDomain(name); names != 1 || a.name == "" || len(a.name) > wire.MaxAccountName || !isText {
+	if a.name = from.StripDomain(name); names != 1 || a.name == "" || len(a.name) > wire.MaxAccountName || !isText {
 		return a, errName
 	}
 	a.wholeName = name
@@ -69,6 +72,10 @@ func parseAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
 		return a, errUnreadable
 	}
 	a.typed = wire.NewSecret(text)
+	if a.joinSecondField(from); a.typed.IsZero() {
+		return a, errNoPassword
+	}
+
 	if station, n := findAttribute(p, rfc2865.CallingStationID_Type); n == 1 {
 		a.address = parseStationAddress(string(station))
 	}
@@ -78,6 +85,34 @@ func parseAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
 		}
 	}
 	return a, nil
+}
+
+// joinSecondField rewrites the two fields of OpenVPN's static-challenge as one text that the gateway accepts. OpenVPN
+// sends them as SCRV1:PASSWORD:RESPONSE, both in base64. Any other text stays as it is.
+func (a *attempt) joinSecondField(from Client) {
+	parts := strings.Split(a.typed.Reveal(), ":")
+	if len(parts) != 3 || parts[0] != "SCRV1" {
+		return
+	}
+
+	var fields []string
+	for _, part := range parts[1:] {
+		raw, err := base64.StdEncoding.DecodeString(part)
+		field, isText := from.Encoding.decode(raw)
+		if err != nil || !isText {
+			return
+		}
+		fields = append(fields, field)
+	}
+
+	switch password, code := fields[0], strings.TrimSpace(fields[1]); {
+	case code == "":
+		a.typed = wire.NewSecret(password)
+	case slices.Contains(from.Accepts, Code):
+		a.typed = wire.NewSecret(code)
+	default:
+		a.typed, a.hasSecondField = wire.NewSecret(password+","+code), true
+	}
 }
 
 // stationPortPattern matches the port that strongSwan adds by default, as in 192.0.2.7[4500].
@@ -112,22 +147,33 @@ func unsupportedMethodError(p *layeh.Packet) error {
 // statePrefix marks a State of ours: the id of a sign-in follows. Gateways also send the State of others.
 const statePrefix = "strongroom:"
 
-// signState adds a MAC to the id of a sign-in. The MAC attests that the password of this name was right. Otherwise the id of
-// any sign-in would skip the password. Each server with the gateway's secret can check it, and it is valid until the sign-in
-// ends.
-func signState(from Client, name, signIn string) string {
+// signState returns the id of a sign-in, a MAC, and the attempt's address if it has one. The MAC attests that the
+// password of this name was right. Otherwise the id of any sign-in would skip the password. Each server with the
+// gateway's secret can check it, and it is valid until the sign-in ends.
+func signState(from Client, a attempt, signIn string) string {
+	signed, suffix := message.New("strongroom/radius-state/v1", from.Service, a.name, signIn), ""
+	if a.address != "" {
+		signed = message.New("strongroom/radius-state-with-address/v1", from.Service, a.name, signIn, a.address)
+		suffix = ":" + a.address
+	}
+
 	mac := hmac.New(sha256.New, from.Secret.Reveal())
-	mac.Write(message.New("strongroom/radius-state/v1", from.Service, name, signIn))
-	return signIn + ":" + hex.EncodeToString(mac.Sum(nil)[:16])
+	mac.Write(signed)
+	return signIn + ":" + hex.EncodeToString(mac.Sum(nil)[:16]) + suffix
 }
 
-// verifyState returns the id of the sign-in, or "" if signState didn't make the text for this name.
-func verifyState(from Client, name, sealed string) (signIn string) {
-	signIn, _, _ = strings.Cut(sealed, ":")
-	if !hmac.Equal([]byte(sealed), []byte(signState(from, name, signIn))) {
-		return ""
+// openState replaces the text of signState by the id of its sign-in. It is false if the text wasn't made for this name.
+// Some gateways send the address only with the password, so an attempt without one gets that of the State.
+func (a *attempt) openState(from Client) bool {
+	signIn, rest, _ := strings.Cut(a.signIn, ":")
+	_, address, _ := strings.Cut(rest, ":")
+	expected := signState(from, attempt{name: a.name, address: address}, signIn)
+	if signIn == "" || !hmac.Equal([]byte(a.signIn), []byte(expected)) {
+		return false
 	}
-	return signIn
+
+	a.signIn, a.address = signIn, cmp.Or(a.address, address)
+	return true
 }
 
 // parsedInput is what a person typed, split into a password and a proof.
@@ -148,6 +194,9 @@ func (a *attempt) parseInput(from Client, checked bool) parsedInput {
 				return parsedInput{form: f, wantsText: true}
 			}
 			f = Code // that the person was asked for
+		}
+		if f == Challenge && a.hasSecondField {
+			f = PasswordAndCode
 		}
 		switch f {
 		case Challenge:

@@ -7,6 +7,7 @@ import (
 	layeh "layeh.com/radius"
 	"layeh.com/radius/rfc2865"
 
+	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 )
 
@@ -88,13 +89,34 @@ func TestForm(t *testing.T) {
 }
 
 func TestStripRemovesOnlyTheGatewaysDomains(t *testing.T) {
-	from := Client{StripDomains: []string{"ACME", "acme.example"}}
+	from := Client{NameRules: typed.NameRules{StripDomains: []string{"ACME", "acme.example"}}}
 	for name, want := range map[string]string{
 		`acme\ann`: "ann", "ann@ACME.example": "ann", "ann": "ann", "ann@home@acme.example": "ann@home",
 		`OTHER\ann`: `OTHER\ann`, "ann@other.example": "ann@other.example", `ACME\`: `ACME\`, "@acme": "@acme",
 	} {
-		if got := from.stripDomain(name); got != want {
+		if got := from.StripDomain(name); got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestStateKeepsTheAddressAndCantBeChanged(t *testing.T) {
+	state := signState(strict, attempt{name: "ann", address: "2001:db8::7"}, "abc")
+	withoutAddress, _ := strings.CutSuffix(state, ":2001:db8::7")
+	for _, c := range []struct {
+		answer  attempt
+		address string // empty: it is refused
+	}{
+		{attempt{name: "ann", signIn: state}, "2001:db8::7"},
+		{attempt{name: "ann", signIn: state, address: "192.0.2.9"}, "192.0.2.9"},
+		{attempt{name: "ben", signIn: state}, ""},
+		{attempt{name: "ann", signIn: withoutAddress}, ""},
+		{attempt{name: "ann", signIn: withoutAddress + ":10.0.0.1"}, ""},
+		{attempt{name: "ann", signIn: signState(strict, attempt{name: "ann"}, "abc") + ":10.0.0.1"}, ""},
+	} {
+		got := c.answer
+		if isOpened := got.openState(strict); isOpened != (c.address != "") || got.address != c.address {
+			t.Errorf("%+v: %t, with the address %q", c.answer, isOpened, got.address)
 		}
 	}
 }

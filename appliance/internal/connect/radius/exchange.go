@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"time"
 
 	layeh "layeh.com/radius"
 
@@ -48,10 +47,9 @@ func (x exchange) decideRequest(ctx context.Context, request *layeh.Packet) repl
 	if err != nil {
 		return x.rejectBeforeLookUp(a, err.Error())
 	}
-	if x.hasDirectoryPasswordCheck() && a.signIn != "" {
-		if a.signIn = verifyState(x.from, a.name, a.signIn); a.signIn == "" {
-			return x.rejectBeforeLookUp(a, "the State doesn't show that this name's password was right")
-		}
+	isSigned := x.hasDirectoryPasswordCheck() || strings.Contains(a.signIn, ":")
+	if a.signIn != "" && isSigned && !a.openState(x.from) {
+		return x.rejectBeforeLookUp(a, "the State doesn't show that this name's password was right")
 	}
 	x.passwordCheck = &passwordCheck{}
 	return x.decideByPresentRules(client.WithAddress(ctx, a.address), a)
@@ -97,8 +95,8 @@ func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) rep
 		rejection.prompt, rejection.dependsOnRules = person.Advice, x.mayMissWaiver()
 		return rejection
 	}
-	if x.from.LowerCase && !person.Exact {
-		person.Account = strings.ToLower(person.Account)
+	if !person.Exact {
+		person.Account = x.from.FoldCase(person.Account)
 	}
 	x.isPasswordRight = x.hasDirectoryPasswordCheck() && (!r.password.IsZero() || a.signIn != "")
 	ctx, refusal := x.admitPerson(ctx, a, &person)
@@ -116,7 +114,7 @@ func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) rep
 		return x.waiveSignIn(ctx, person, r.waiver)
 	}
 	if r.form != Challenge {
-		return x.verifyProof(ctx, a.name, person, r.proof)
+		return x.verifyProof(ctx, a, person, r.proof)
 	}
 	if r.wantsText {
 		return x.sendText(ctx, a, person.Account)
@@ -132,11 +130,11 @@ func (x exchange) beginSignIn(ctx context.Context, a attempt, account string) re
 	}
 	if client.TakesNoCode(signIn) {
 		x.logRefusal(ctx, a, account, wire.RefusalNoMethod)
-		return x.rejectByRule("the account or its tenant takes only passkeys, or there is no such account, or a rule refuses its codes", "entry", signIn.Entry)
+		return x.rejectByRule(x.cluster.ExplainNoCode(ctx, account), "entry", signIn.Entry)
 	}
 	x.logAnswer("Access-Challenge", "entry", signIn.Entry)
 	prompt := x.composeChallenge(ctx, account, signIn, text)
-	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.encodeState(a.name, signIn.ID)}
+	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.encodeState(a, signIn.ID)}
 }
 
 // sendText asks again for the code of the same sign-in.
@@ -149,7 +147,7 @@ func (x exchange) sendText(ctx context.Context, a attempt, account string) reply
 		return x.replyToClusterError(err)
 	}
 	x.logAnswer("Access-Challenge", "why", "the person asks for a text message")
-	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.encodeState(a.name, a.signIn)}
+	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.encodeState(a, a.signIn)}
 }
 
 func (x exchange) hasDirectoryPasswordCheck() bool {
@@ -195,7 +193,7 @@ func (x exchange) lookUpPerson(ctx context.Context, a attempt, r parsedInput) (P
 	})
 }
 
-func (x exchange) verifyProof(ctx context.Context, name string, person Person, proof wire.Verification) reply {
+func (x exchange) verifyProof(ctx context.Context, a attempt, person Person, proof wire.Verification) reply {
 	asking := client.WithService(x.id.withIdempotencyKey(ctx, "verify"), x.from.Service)
 	if x.isPasswordRight {
 		asking = client.WithPasswordVerified(asking)
@@ -212,46 +210,22 @@ func (x exchange) verifyProof(ctx context.Context, name string, person Person, p
 		x.logAnswer("Access-Accept", "entry", v.Entry)
 		return reply{code: layeh.CodeAccessAccept, attributes: x.from.attributesForGroups(person.Groups), groups: x.groups}
 	}
-	why := v.Outcome
-	switch why {
-	case wire.Wrong:
-		why = x.diagnoseWrongProof(ctx, person.Account)
-	case wire.Accepted:
+	why := x.cluster.ExplainOutcome(ctx, person.Account, v.Outcome)
+	if v.Outcome == wire.Accepted {
 		why = "the State names a sign-in that no gateway has begun"
 	}
 	if proof.SignIn != "" && (v.Outcome == wire.Wrong || v.Outcome == wire.Spent || v.Outcome == wire.Expired) {
 		// The sign-in and the code that was sent for it are still good.
 		x.logAnswer("Access-Challenge", "why", why, "entry", v.Entry)
-		return reply{code: layeh.CodeAccessChallenge, prompt: "Wrong code. Try again", state: x.encodeState(name, proof.SignIn)}
+		return reply{code: layeh.CodeAccessChallenge, prompt: "Wrong code. Try again", state: x.encodeState(a, proof.SignIn)}
 	}
 	return x.rejectRequest(why, "entry", v.Entry)
 }
 
-// diagnoseWrongProof tells a wrong proof from an account for which no proof is right. Only the log learns it.
-func (x exchange) diagnoseWrongProof(ctx context.Context, account string) string {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	found, err := x.cluster.GetAccount(ctx, account)
-	p, _ := errors.AsType[*wire.Problem](err)
-	switch {
-	case err == nil && !found.SuspendedAt.IsZero():
-		return "the account is suspended"
-	case err == nil && len(found.Credentials) == 0:
-		return "the account has no credential"
-	case p == nil || !p.Named("not-found"):
-		return wire.Wrong
-	case strings.ContainsAny(account, `\@`):
-		return "no such account; the name has a domain (see strip_domains)"
-	case account != strings.ToLower(account):
-		return "no such account; the name has capitals (see lower_case)"
-	}
-	return "no such account"
-}
-
 // encodeState returns the State attribute, which the gateway sends back with the code.
-func (x exchange) encodeState(name, signIn string) string {
-	if x.hasDirectoryPasswordCheck() {
-		signIn = signState(x.from, name, signIn)
+func (x exchange) encodeState(a attempt, signIn string) string {
+	if x.hasDirectoryPasswordCheck() || a.address != "" {
+		signIn = signState(x.from, a, signIn)
 	}
 	return statePrefix + signIn
 }

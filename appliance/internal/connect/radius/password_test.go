@@ -26,7 +26,7 @@ func (d *countingDirectory) Authenticate(_ context.Context, name string, passwor
 func TestOutageDoesNotRevealARightPassword(t *testing.T) {
 	n, people := newNode(t), &countingDirectory{}
 	server := newRig(t, n, Challenge).server
-	server.directory = people
+	server.directory, server.clients[0].ChecksPassword = people, false
 	isAnswered := func(request []byte) (hasAnswer bool) {
 		var work sync.WaitGroup
 		server.handlePacket(request, netip.MustParseAddrPort("127.0.0.1:1812"), &work, func([]byte) { hasAnswer = true })

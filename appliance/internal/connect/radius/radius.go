@@ -48,10 +48,7 @@ type Client struct {
 	ChecksPassword bool
 	// CodeDigits is the length of a code that follows a password without a comma, if the directory checks that password; 0: 6.
 	CodeDigits int
-	// StripDomains are removed from names, as DOMAIN\name and as name@domain, in any case.
-	StripDomains []string
-	// LowerCase puts the names of accounts into lower case.
-	LowerCase bool
+	typed.NameRules
 	// Attributes are sent with each Access-Accept. The first of Groups to which the person belongs replaces those that it has.
 	Attributes Attributes
 	Groups     []Group
@@ -87,11 +84,21 @@ func (c Client) attributesForGroups(groups []string) Attributes {
 	return c.Attributes
 }
 
-func (c Client) stripDomain(name string) string { return typed.StripDomain(name, c.StripDomains) }
-
 // IsPasswordUnchecked reports whether a code gets a person in although nobody is known to check their password.
 func (c Client) IsPasswordUnchecked(hasDirectory bool) bool {
 	return !c.ChecksPassword && slices.ContainsFunc(c.Accepts, func(f Form) bool { return f == Code || f != AppPassword && !hasDirectory })
+}
+
+// RequirePasswordCheck refuses a gateway that sends a password which nothing is known to check. One that accepts Code
+// sends none, and that form is for gateways that check it themselves.
+func (c Client) RequirePasswordCheck(hasDirectory bool) error {
+	if !c.IsPasswordUnchecked(hasDirectory) || slices.Contains(c.Accepts, Code) {
+		return nil
+	}
+
+	return fmt.Errorf("accepts: nothing checks the password at %q, so a code alone would get users in. "+
+		"Add the table [ldap]. Or, if the gateway rejects a wrong password itself, add this line to its table: "+
+		"gateway_checks_password = true", c.Service)
 }
 
 // Form is what people type as their password. The cluster doesn't know the passwords of accounts: with PasswordAndCode and
@@ -147,10 +154,7 @@ func (c Client) Validate() error {
 	if c.Service == "" {
 		errs = append(errs, errors.New("service: is needed"))
 	}
-	errs = append(errs, c.ValidateInput())
-	if err := typed.CheckDomains(c.StripDomains); err != nil {
-		errs = append(errs, fmt.Errorf("strip_domains: %w", err))
-	}
+	errs = append(errs, c.ValidateInput(), c.CheckDomains())
 	if !c.Attributes.isWithinSizeLimit() || slices.ContainsFunc(c.Groups, func(g Group) bool { return !g.Attributes.isWithinSizeLimit() }) {
 		errs = append(errs, fmt.Errorf("class, filter_id: each must have %d bytes at most", maxAttribute))
 	}

@@ -73,9 +73,8 @@ func New(c Config) (*Server, error) {
 		if (len(k.Groups) > 0 || k.GroupList != nil) && c.Directory == nil {
 			return nil, fmt.Errorf("making a RADIUS server: client %d: groups: need a directory", i+1)
 		}
-		if k.IsPasswordUnchecked(c.Directory != nil) {
-			c.Log.Warn("nobody is known to check the password at this gateway, so a code alone may get people in. "+
-				`See "Who checks the password" in radius.md`, "network", k.Network, "service", k.Service)
+		if err := k.RequirePasswordCheck(c.Directory != nil); err != nil {
+			return nil, fmt.Errorf("making a RADIUS server: client %d: %w", i+1, err)
 		}
 	}
 	if c.Count == nil {
@@ -99,18 +98,21 @@ func (s *Server) Serve(ctx context.Context, conn *net.UDPConn) error {
 		_ = conn.Close()
 		s.drops.flush()
 	}()
+	socket, err := newSocket(conn)
+	if err != nil {
+		return err
+	}
+
 	buffer := make([]byte, layeh.MaxPacketLength+1) // one byte more shows that a packet is too long
 	for {
-		n, source, err := conn.ReadFromUDPAddrPort(buffer)
+		n, source, send, err := socket.receive(buffer)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
 			return fmt.Errorf("receiving a RADIUS packet: %w", err)
 		}
-		s.handlePacket(buffer[:n], source, &work, func(answer []byte) {
-			_, _ = conn.WriteToUDPAddrPort(answer, source) // if it is lost, the gateway repeats the request
-		})
+		s.handlePacket(buffer[:n], source, &work, send)
 	}
 }
 

@@ -100,6 +100,7 @@ func newRig(t *testing.T, n *node, accepts ...Form) *rig {
 		Cluster: cluster, Log: hclog.New(&hclog.LoggerOptions{Output: r.log}),
 		Clients: []Client{{
 			Network: netip.MustParsePrefix("127.0.0.0/8"), Secret: strict.Secret, Service: "vpn", Accepts: accepts,
+			ChecksPassword: true,
 		}},
 	})
 	if err != nil {

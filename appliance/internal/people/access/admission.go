@@ -11,7 +11,7 @@ import (
 // DescribeService describes the application behind PAM, privacyIDEA or LemonLDAP.
 func DescribeService(name string, knowsAddress bool) Application {
 	return Application{
-		Name: name, Methods: CodeMethods, IgnoresAddress: !knowsAddress, NeedsNaming: true,
+		Name: name, Methods: CodeMethods, IgnoresAddress: !knowsAddress, CanBeExempt: true,
 		PasswordChecker: CheckedByApplication,
 	}
 }

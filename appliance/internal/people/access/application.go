@@ -17,8 +17,8 @@ type Application struct {
 	IgnoresAddress bool     // it doesn't learn the person's address
 	CanWaive       bool     // its password is checked, and nobody takes its answer for a second factor
 	WaiverGroup    string   // only its members are waived; empty: all whom the policy lists
-	// NeedsNaming says that only the rules that name it hold, unless its connector's key is in rule_clients.
-	NeedsNaming bool
+	// CanBeExempt says that only the rules that name it hold while its connector's key is exempt.
+	CanBeExempt bool
 	// CanChangeAccount says that people can enrol, or change an expired password, while they sign in to it.
 	CanChangeAccount bool
 	// CanEnrol says that a newcomer's password gets them a first factor while they sign in to it.
@@ -52,9 +52,19 @@ var (
 // obeysRule reports whether a rule of a list is for this application.
 func (a Application) obeysRule(list *wire.AccessRules, rule *wire.Rule) bool {
 	if len(rule.Applications) == 0 {
-		return !a.NeedsNaming || list.BindsCaller
+		return !a.CanBeExempt || list.BindsCaller
 	}
 	return isRuleFor(rule, a.Name)
+}
+
+// ListSkippedRules names the rules for all applications that don't hold here, because the connector's key is exempt.
+func (a Application) ListSkippedRules(list *wire.AccessRules) (names []string) {
+	for _, rule := range list.Rules {
+		if isRuleFor(&rule, a.Name) && !a.obeysRule(list, &rule) {
+			names = append(names, rule.Name)
+		}
+	}
+	return names
 }
 
 // HasMethodRules reports whether a rule limits anybody's methods at this application.

@@ -37,6 +37,8 @@ func ListClosures(list *wire.AccessRules, policy Policy, applications []Applicat
 	return closures
 }
 
+const whyForSome = "it is for some users or addresses"
+
 // listPossibleDecisions has a decision for each rule that can be the first to match somebody, and one for those whom
 // no rule matches.
 func listPossibleDecisions(list *wire.AccessRules, a Application) (decisions []Decision) {
@@ -54,7 +56,7 @@ func listPossibleDecisions(list *wire.AccessRules, a Application) (decisions []D
 		case step.Match == Matches, lacksAddress && len(rule.Groups)+len(rule.ExceptGroups) == 0:
 			forEverybody = append(forEverybody, step)
 		case !lacksAddress: // otherwise it spares nobody the later rules
-			step.Why = "it is for some users or addresses"
+			step.Why = whyForSome
 			addDecision(step)
 		}
 	}

@@ -53,13 +53,16 @@ func decide(list *wire.AccessRules, f facts) Decision {
 }
 
 func findRefusingStep(steps []Step) Refusal {
+	doubts := ""
 	for _, step := range steps {
 		switch name := step.Rule.Name; {
 		case step.Rule.ReportOnly || step.Match == NoMatch:
 		case step.Match == LacksGroup:
 			return Refusal{Cause: BrokenGroup, Reason: "the rule " + name + " can't be applied: " + step.Why}
 		case step.Rule.Deny:
-			return Refusal{Cause: DeniedByRule, Rule: name, Reason: "the rule " + name + " denies it: " + step.Why}
+			return Refusal{Cause: DeniedByRule, Rule: name, Reason: "the rule " + name + " denies it: " + step.Why + doubts}
+		case step.Match == MayMatch && step.Why != whyForSome:
+			doubts += "; the rule " + name + " might have matched first, but " + step.Why
 		}
 	}
 	return Refusal{}

@@ -24,7 +24,6 @@ type Explanation struct {
 	AccountChanges string `json:"account_changes,omitzero"`
 	// AttributeGroup picks the attributes of a RADIUS answer.
 	AttributeGroup string           `json:"attribute_group,omitzero"`
-	RuleClients    []string         `json:"rule_clients,omitzero"`
 	Rules          []ExplainedRule  `json:"rules,omitzero"`
 	Groups         []ExplainedGroup `json:"groups,omitzero"`
 
@@ -80,7 +79,7 @@ func (g *Gate) Explain(
 	e := &Explanation{
 		Application: r.Application.Name, GetsIn: len(forecast.Methods) > 0, Why: forecast.Why,
 		Methods: forecast.Methods, PasswordCheckedBy: r.Application.PasswordChecker,
-		Account: account, AttributeGroup: c.Decision.AttributeGroup, RuleClients: list.RuleClients,
+		Account: account, AttributeGroup: c.Decision.AttributeGroup,
 	}
 	if r.Application.CanChangeAccount {
 		e.AccountChanges = cmp.Or(changes.Reason, "no rule denies them")

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
 )
@@ -135,4 +136,13 @@ func WithAddress(ctx context.Context, address netip.Addr) context.Context {
 func AddressOf(ctx context.Context) netip.Addr {
 	address, _ := ctx.Value(addressContext{}).(netip.Addr)
 	return address
+}
+
+// FindAccount returns the account of somebody who signs in under a name. With a directory, it also returns their entry,
+// and its error can be a directory.Refusal.
+func (g *Gate) FindAccount(ctx context.Context, name string, rules typed.NameRules) (directory.Person, string, error) {
+	if g.Directory == nil {
+		return directory.Person{}, rules.AccountOf(name), nil
+	}
+	return g.Directory.FindForSignIn(ctx, g.Cluster, name, rules.StripDomains...)
 }

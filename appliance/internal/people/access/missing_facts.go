@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"slices"
 
 	"strongroom.internal/api/wire"
 )
@@ -10,12 +11,14 @@ import (
 type MissingFact struct {
 	Rule, Application string
 	IsAddress         bool // otherwise, the connector lacks people's groups
+	// IsHarmless says that neither this rule nor a later one refuses anything that the application takes.
+	IsHarmless bool
 }
 
 func (m MissingFact) Error() string {
 	if m.IsAddress {
-		return fmt.Sprintf("the rule %s holds for every address at %q: its connector lacks sends_address, "+
-			"or proxies if it is a portal", m.Rule, m.Application)
+		return fmt.Sprintf("the rule %s holds for every address at %q, which doesn't learn the user's address. "+
+			"Leave it out of the rule, or set sends_address for a gateway, or proxies for a portal", m.Rule, m.Application)
 	}
 	return fmt.Sprintf("the rule %s holds for everybody at %q: it names groups, "+
 		"which needs the table [ldap]", m.Rule, m.Application)
@@ -24,7 +27,7 @@ func (m MissingFact) Error() string {
 // ListMissingFacts names each rule for which an application's connector lacks a fact. knowsGroups says that it has
 // [ldap].
 func ListMissingFacts(list *wire.AccessRules, a Application, knowsGroups bool) (missing []MissingFact) {
-	for _, rule := range list.Rules {
+	for i, rule := range list.Rules {
 		if !a.obeysRule(list, &rule) {
 			continue
 		}
@@ -33,8 +36,19 @@ func ListMissingFacts(list *wire.AccessRules, a Application, knowsGroups bool) (
 			missing = append(missing, MissingFact{Rule: rule.Name, Application: a.Name})
 		}
 		if a.IgnoresAddress && len(rule.Networks)+len(rule.ExceptNetworks) > 0 {
-			missing = append(missing, MissingFact{Rule: rule.Name, Application: a.Name, IsAddress: true})
+			matters := !rule.ReportOnly && slices.ContainsFunc(list.Rules[i:], func(r wire.Rule) bool {
+				return a.obeysRule(list, &r) && a.isRestrictedBy(&r)
+			})
+			fact := MissingFact{Rule: rule.Name, Application: a.Name, IsAddress: true, IsHarmless: !matters}
+			missing = append(missing, fact)
 		}
 	}
 	return missing
+}
+
+// isRestrictedBy reports whether a rule that matches refuses a sign-in that the application would take.
+func (a Application) isRestrictedBy(rule *wire.Rule) bool {
+	refusesMethod := func(method string) bool { return len(rule.Methods) > 0 && !slices.Contains(rule.Methods, method) }
+	limitsBrowsers := rule.RememberDays != nil && slices.Contains(a.Methods, wire.MethodPasskey) // it is on the web
+	return !rule.ReportOnly && (rule.Deny || limitsBrowsers || slices.ContainsFunc(a.Methods, refusesMethod))
 }

@@ -71,7 +71,7 @@ func tryRule(list *wire.AccessRules, rule *wire.Rule, f facts) Step {
 		return Step{rule, NoMatch, "it is only for " + strings.Join(rule.Applications, " and ")}
 	}
 	if !f.application.obeysRule(list, rule) {
-		return Step{rule, NoMatch, "it names no application, and this connector's key isn't in rule_clients"}
+		return Step{rule, NoMatch, "it names no application, and this connector's key is in rule_exemptions"}
 	}
 
 	var conditions []condition

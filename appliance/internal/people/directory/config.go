@@ -30,6 +30,7 @@ type Config struct {
 	GroupBaseDN      string // empty: the dc= parts of BaseDN
 
 	detected *atomic.Pointer[serverTraits] // without Kind: set by the first connection
+	isOther  bool                          // Kind was Other
 }
 
 // Kind is a product whose attributes are known.
@@ -39,6 +40,8 @@ type Kind string
 const (
 	ActiveDirectory Kind = "active-directory"
 	OpenLDAP        Kind = "openldap"
+	// Other turns the checks of a detected product off.
+	Other Kind = "other"
 )
 
 // kinds has the defaults of each kind. The filters find disabled people too, so that the log can say why they are refused.
@@ -55,6 +58,9 @@ var kinds = map[Kind]struct{ filter, accountAttribute string }{
 
 // withDefaults fills in what the kind implies. Beside a filter of the operator's own, accounts keep the names that it gives them.
 func (c Config) withDefaults() Config {
+	if c.Kind == Other {
+		c.Kind, c.isOther = "", true
+	}
 	if defaults, isKnown := kinds[c.Kind]; isKnown && c.Filter == "" {
 		c.Filter, c.AccountAttribute = defaults.filter, cmp.Or(c.AccountAttribute, defaults.accountAttribute)
 	}
@@ -72,7 +78,7 @@ var attributeNamePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
 func (c Config) Problems() (problems []error) {
 	c = c.withDefaults()
 	if _, isKnown := kinds[c.Kind]; c.Kind != "" && !isKnown {
-		problems = append(problems, fmt.Errorf("kind: must be %q or %q, not %q", ActiveDirectory, OpenLDAP, c.Kind))
+		problems = append(problems, fmt.Errorf("kind: must be %q, %q or %q, not %q", ActiveDirectory, OpenLDAP, Other, c.Kind))
 	}
 	if len(c.URLs) == 0 || len(c.URLs) > maxServers {
 		problems = append(problems, fmt.Errorf(`urls: must be a list of 1 to %d servers, such as ["ldaps://ldap.acme.example"]`, maxServers))
@@ -81,8 +87,7 @@ func (c Config) Problems() (problems []error) {
 		if s, ok := parseServer(text); !ok { // not quoted: it may have a password
 			problems = append(problems, fmt.Errorf("urls: number %d must be ldaps://HOST[:PORT], or ldap://HOST[:PORT] for StartTLS", i+1))
 		} else if c.Kind == ActiveDirectory && s.isGlobalCatalogue() {
-			problems = append(problems, fmt.Errorf("urls: number %d is a global catalogue, "+
-				"which doesn't show when accounts expire, and takes no passwords; leave the port out", i+1))
+			problems = append(problems, describeGlobalCatalogue(i))
 		}
 	}
 	if (c.BindDN == "") != c.BindPassword.IsZero() {
@@ -138,6 +143,11 @@ type server struct {
 // isGlobalCatalogue goes by the port. A catalogue has neither accountExpires nor adminCount.
 func (s server) isGlobalCatalogue() bool {
 	return strings.HasSuffix(s.address, ":3268") || strings.HasSuffix(s.address, ":3269")
+}
+
+func describeGlobalCatalogue(index int) error {
+	return fmt.Errorf("urls: number %d is a global catalogue, "+
+		"which doesn't show when accounts expire, and takes no passwords; leave the port out", index+1)
 }
 
 func parseServer(text string) (s server, ok bool) {

@@ -175,7 +175,7 @@ func (d *Directory) bindAsPerson(conn *ldap.Conn, entry *ldap.Entry, password wi
 		return "", fmt.Errorf("checking a password: %w", stripServerText(err))
 	case byEntry.MeansLeaver(), byBind == ErrWrongPassword && byEntry == ErrLocked: // by default, OpenLDAP's bind hides a lock
 		return byEntry, nil
-	case err == nil && d.config.Kind == "": // OpenLDAP accepts a password that must be changed, and leaves the rest to its clients
+	case err == nil && d.config.checkedKind() == "": // OpenLDAP accepts a password that must be changed, and leaves the rest to its clients
 		return "", nil
 	}
 	return byBind, nil

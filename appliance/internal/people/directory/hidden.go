@@ -13,5 +13,5 @@ var errHiddenState = errors.New("an entry doesn't show userAccountControl, so a 
 // hidesAccountState reports whether bind_dn can't see if a person is disabled. Each user of Active Directory has userAccountControl, and
 // the server silently leaves out what may not be read. By default, that right comes from the group "Pre-Windows 2000 Compatible Access".
 func (c Config) hidesAccountState(entry *ldap.Entry) bool {
-	return c.Kind == ActiveDirectory && entry.GetEqualFoldAttributeValue("userAccountControl") == ""
+	return c.checkedKind() == ActiveDirectory && entry.GetEqualFoldAttributeValue("userAccountControl") == ""
 }

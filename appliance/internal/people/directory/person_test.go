@@ -62,6 +62,22 @@ func TestDirectoryDescribesAPerson(t *testing.T) {
 	}
 }
 
+func TestDetectedProductGetsItsChecksUnlessTheKindIsOther(t *testing.T) {
+	server := rig.StartOpenLDAP(t, "")
+	server.Add("ann", "ben")
+	server.Set("ann", "shadowExpire", "1")
+
+	for kind, want := range map[Kind]Refusal{"": ErrEnded, OpenLDAP: ErrEnded, Other: ""} {
+		d := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = kind, "(uid={name})" })
+		if _, err := d.Find(t.Context(), "ann"); RefusalOf(err) != want || (want == "" && err != nil) {
+			t.Errorf("with the kind %q, an expired user gets %v", kind, err)
+		}
+		if _, err := d.Find(t.Context(), "ben"); err != nil {
+			t.Errorf("with the kind %q, another user gets %v", kind, err)
+		}
+	}
+}
+
 func TestDirectorySaysWhySomebodyMayNotSignIn(t *testing.T) {
 	server := rig.StartCompany(t)
 	d := openCompany(t, server)

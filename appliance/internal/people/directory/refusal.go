@@ -103,8 +103,8 @@ func (c Config) endDateOf(entry *ldap.Entry) time.Time {
 		return convertWindowsTime(ticks).Truncate(time.Second)
 	}
 	end := parseTime(entry.GetEqualFoldAttributeValue("pwdEndTime"))
-	// The server itself ignores shadowExpire, so old values may lie around. It counts only with a kind.
-	if days := numberOf(entry, "shadowExpire"); days > 0 && c.Kind == OpenLDAP {
+	// The server itself ignores shadowExpire, so old values may lie around. The kind Other ignores them too.
+	if days := numberOf(entry, "shadowExpire"); days > 0 && c.checkedKind() == OpenLDAP {
 		const maxDays = 1 << 22
 		if shadowEnd := time.Unix(min(days, maxDays)*secondsPerDay, 0); end.IsZero() || shadowEnd.Before(end) {
 			return shadowEnd

@@ -7,10 +7,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// serverTraits say how a directory's groups are read. They follow from Config.Kind, or else are detected.
-//
-// Detection applies only to groups. If it also changed how names and passwords are checked, a configuration that works
-// could begin to refuse users.
+// serverTraits describe a directory's product. They follow from Config.Kind, or else are detected.
 type serverTraits struct {
 	kind           Kind // empty: another product, whose groups are searched for as in OpenLDAP
 	hidesGroupBase bool // bind_dn can't search for groups, so only memberOf leads to them
@@ -21,6 +18,15 @@ func (c Config) traits() serverTraits {
 		return *c.detected.Load()
 	}
 	return serverTraits{kind: c.Kind}
+}
+
+// checkedKind returns the product whose checks of accounts apply; empty if none do. Call it with a connection open, so
+// that the product is known.
+func (c Config) checkedKind() Kind {
+	if c.isOther {
+		return ""
+	}
+	return c.traits().kind
 }
 
 // hasWindowsGroups reports whether the server is Active Directory or Samba.
@@ -62,22 +68,14 @@ func (d *Directory) detectTraits(conn *ldap.Conn) error {
 	return nil
 }
 
-// skippedChecks says what goes unnoticed at each product unless Config.Kind names it.
-var skippedChecks = map[Kind]string{
-	ActiveDirectory: "a global catalogue or an unreadable userAccountControl can let disabled and expired users in",
-	OpenLDAP:        "users can sign in despite shadowExpire and pwdReset",
-}
-
-// WarnOfUnsetKind returns a warning if the server is a known product that Config.Kind doesn't name. It asks no server,
-// so it returns none before the first connection.
-func (d *Directory) WarnOfUnsetKind() []error {
-	detected := d.config.traits().kind
-	if detected == d.config.Kind {
+// CheckDetectedKind fails for a setting that Config.Problems would refuse if Kind named the detected product. Sign-ins
+// go on, because a refusal would stop all of them. It asks no server, so it is nil before the first connection.
+func (d *Directory) CheckDetectedKind() error {
+	i := slices.IndexFunc(d.servers, server.isGlobalCatalogue)
+	if i < 0 || d.config.checkedKind() != ActiveDirectory {
 		return nil
 	}
-
-	const text = `ldap: without kind, %s: set kind = %q, and keep filter. See "Server detection" in directory-names.md`
-	return []error{fmt.Errorf(text, skippedChecks[detected], detected)}
+	return fmt.Errorf("ldap: %w", describeGlobalCatalogue(i))
 }
 
 func kindOfRootEntry(root *ldap.Entry) Kind {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/connect/pam"
@@ -24,24 +25,32 @@ func (s *Site) optionalLDAPTable() string {
 }
 
 // AskPAM runs `strongroom connect pam` with a code or an app password, and returns its verdict. table may be empty.
-func (s *Site) AskPAM(table, name, typed string) string {
+func (s *Site) AskPAM(table, name, text string) string {
+	s.T.Helper()
+	verdict, _ := s.AskPAMWithCause(table, name, text)
+	return verdict
+}
+
+// AskPAMWithCause is AskPAM, and also returns what the module would log.
+func (s *Site) AskPAMWithCause(table, name, text string) (verdict string, cause error) {
 	s.T.Helper()
 	path := rig.Write(s.T, filepath.Join(s.T.TempDir(), "pam.toml"), table)
 	var out strings.Builder
 	login := &pam.Login{
-		Terminal: &term.Terminal{In: strings.NewReader(typed + "\n"), Out: &out, Err: &strings.Builder{}},
+		Terminal: &term.Terminal{In: strings.NewReader(text + "\n"), Out: &out, Err: &strings.Builder{}},
 		Prompt:   client.Prompt{Account: name, Service: "login"},
 		Accepts:  []string{"code", "app_password"},
 		Connect:  func() (*client.Client, error) { return s.Node.NewClient("tenant/" + Tenant + "/verifier/pam"), nil },
 
 		ReadDirectory: func() (*directory.Directory, error) { return connect.ReadClientDirectory(path) },
+		ReadNameRules: func() (typed.NameRules, error) { return connect.ReadClientNameRules(path) },
 	}
 	err := login.Run(s.T.Context())
-	verdict := strings.TrimSpace(strings.TrimPrefix(out.String(), "code?"))
+	verdict = strings.TrimSpace(strings.TrimPrefix(out.String(), "code?"))
 	if verdict == "" {
 		s.T.Fatalf("PAM has no verdict: %v", err)
 	}
-	return verdict
+	return verdict, err
 }
 
 // StartLemonLDAP returns a function that reports whether a name and a code get in.

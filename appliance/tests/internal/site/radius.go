@@ -92,6 +92,12 @@ func (r RADIUSReply) EnterCode(code string) RADIUSReply {
 	return r.site.AskRADIUS(request)
 }
 
+// WithoutAddress has the gateway leave Calling-Station-Id out when it answers the challenge.
+func (r RADIUSReply) WithoutAddress() RADIUSReply {
+	r.next.Address = ""
+	return r
+}
+
 // JoinWiFi sends an app password, or rig.Password with a comma and a code.
 func (s *Site) JoinWiFi(name, typed string) RADIUSReply {
 	s.T.Helper()

@@ -70,6 +70,7 @@ func listSamples(t testing.TB, now time.Time) map[string]sample {
 		"groups":              {less: firstGroup, more: secondGroup, key: "groups.staff"},
 		"groups_may_be_empty": growing("staff"),
 		"rule_clients":        growing("portal"),
+		"rule_exemptions":     growing("web-1"),
 		"enrol_until":         {more: tomorrow},
 		"enrol_applications":  growing("vpn", "wiki"),
 		"enrol_accounts":      growing("AAAAAAAA"),
