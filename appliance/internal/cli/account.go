@@ -50,7 +50,8 @@ checkpoint. Anyone can check it offline with ` + "`strongroom audit receipt`" + 
 				return fileAnswer{receipt, text}, err
 			}),
 		}, &receipt),
-		newAccountImportCommand(o), newAccountInviteCommand(o), newAccountListCommand(o), newAccountReportCommand(o),
+		newAccountImportCommand(o), newConvertPhonesCommand(o),
+		newAccountInviteCommand(o), newAccountListCommand(o), newAccountReportCommand(o),
 		newAccountPassCommand(o), newAccountOfficerCommand(o), newAccountLinkCommand(o)))
 	c.AddCommand(append(newAccountSuspensionCommands(o), newAccountResetCommands(o)...)...)
 	return c

@@ -82,6 +82,8 @@ func newAccountImportCommand(o *connection) *cobra.Command {
 	f.StringVar(&i.AccountsFile, "accounts", "", "CSV or .xlsx with the account of each token")
 	f.StringVar(&i.AccountsSheet, "accounts-sheet", "", "Name of the sheet of --accounts (default: the only one with values)")
 	f.StringVar(&i.Country, "country", "", "Country of phone numbers without a country code, such as DE or US")
+	f.BoolVar(&i.TwoStep, "two-step", false,
+		"Import phone numbers for two-step verification, which works only in a front-end of your own")
 	addTableFlags(c, &i.Table)
 	f.StringVar(&i.Account, "account", "", "The account of all tokens")
 	f.StringVar(&i.AccountFrom, "account-from", "", "Field that holds the name of the account: label, serial or column")

@@ -125,7 +125,7 @@ func (b *Batch) ForEachRow(ctx context.Context, done string, fn func(ctx context
 		b.Say("%d of %d %s", succeeded.Load(), len(b.Rows), done)
 	}
 	if err == nil && refused > 0 {
-		return term.WithExit(term.ExitRefused, fmt.Errorf("%d were refused by the cluster", refused))
+		return term.WithExit(term.ExitRefused, fmt.Errorf("%d were refused", refused))
 	}
 	return err
 }

@@ -62,8 +62,9 @@ type Row struct {
 	Reason     string   `json:"reason,omitzero"`
 	Notes      []string `json:"notes,omitempty"`
 
-	record tokenrecord.Record
-	phones []wire.NewCredential // of a row that isn't a token
+	record  tokenrecord.Record
+	phones  []wire.NewCredential // of a row that isn't a token
+	mobiles int                  // the first so many of phones are known to be mobile
 
 	// earlier is the credential that an earlier run has made of the token. It must be gone before the token is sent again.
 	earlier           *journalEntry

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -48,6 +49,8 @@ func (im *Import) Check(ctx context.Context, rows []*Row, policy *wire.Policy) e
 		switch {
 		case why != "":
 			Settle(rows, Refused, why)
+		case rows[0].phones != nil && im.TwoStep:
+			rows[0].checkStepPhones(a, policy, im.Proofs.StepUp != "")
 		case rows[0].phones != nil:
 			rows[0].checkPhones(a, policy, im.Proofs.StepUp != "")
 		default:
@@ -58,6 +61,29 @@ func (im *Import) Check(ctx context.Context, rows []*Row, policy *wire.Policy) e
 }
 
 func (r *Row) checkPhones(a *wire.Account, policy *wire.Policy, hasStepUp bool) {
+	isMissing := func(wanted wire.NewCredential) bool {
+		number := wanted.Phone.Number.Reveal()
+		return !slices.ContainsFunc(a.Credentials, func(c wire.Credential) bool {
+			// The cluster shows only the last two digits.
+			return c.Phone != nil && !c.Phone.VerifiedAt.IsZero() && strings.HasSuffix(c.Phone.Masked, number[len(number)-2:])
+		})
+	}
+
+	switch mode := a.Protection.Mode; {
+	case mode == wire.ProtectionTwoStep:
+		r.settle(Refused, "its account has two-step verification. To keep that, give --two-step. "+
+			"For the portal, RADIUS and PAM, run `strongroom account convert-phones`")
+	case !slices.ContainsFunc(r.phones, isMissing):
+		r.settle(Before, "")
+		r.Notes = append(r.Notes, "its account has a phone that ends in the same two digits, so it is left as it is")
+	case mode == wire.ProtectionTwoFactor, mode == wire.ProtectionPending:
+		r.settle(Refused, "its account has two-factor protection, so only its owner can add a phone")
+	default:
+		r.checkEnrolment(hasOrJustLostFactor(a) && !hasStepUp, policy)
+	}
+}
+
+func (r *Row) checkStepPhones(a *wire.Account, policy *wire.Policy, hasStepUp bool) {
 	switch mode := a.Protection.Mode; {
 	case mode == wire.ProtectionTwoStep:
 		r.settle(Before, "")

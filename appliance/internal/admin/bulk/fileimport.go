@@ -52,6 +52,7 @@ type FileImport struct {
 	// These are passed on to the Import.
 	Proofs         Proofs
 	Create, Beside bool
+	TwoStep        bool
 	Concurrency    int
 	Timeout        time.Duration
 
@@ -102,6 +103,7 @@ func (i *FileImport) Run(ctx context.Context) error {
 	im := &Import{
 		Cluster: conn.Cluster, Timeout: i.Timeout, File: FileID(content), Target: who.target, Create: i.Create,
 		Beside: i.Beside, Concurrency: i.Concurrency, Proofs: i.Proofs, NamesAsWritten: i.Table.NamesAsWritten,
+		TwoStep: i.TwoStep,
 	}
 	mapping, err := i.loadMapping()
 	if err != nil {
@@ -111,6 +113,10 @@ func (i *FileImport) Run(ctx context.Context) error {
 	if err := i.detectFormat(content); err != nil {
 		return err
 	}
+	if i.TwoStep && i.FileFormat != PhonesFormat {
+		return term.WithExit(term.ExitUsage, errors.New("--two-step is for phone numbers, and the file has tokens; leave it out"))
+	}
+
 	var rows []*Row
 	logins := i.prepareLogins(ctx, conn.Cluster)
 	if i.FileFormat == PhonesFormat {
@@ -125,6 +131,7 @@ func (i *FileImport) Run(ctx context.Context) error {
 		options := PhoneOptions{
 			Account: i.Table.accountChoice(i.Terminal), State: i.Table.State, Country: i.Country, logins: logins,
 		}
+		i.sayWherePhonesWork()
 		rows, err = ReadPhones(bytes.NewReader(content), options)
 	} else {
 		closeJournal, wrong := i.openJournal(im, who.identity)
@@ -147,6 +154,15 @@ func (i *FileImport) Run(ctx context.Context) error {
 	outcome := i.checkAndImport(ctx, im, rows, who.tenant)
 	i.printNotes(rows)
 	return errors.Join(outcome, i.writeReport(rows))
+}
+
+func (i *FileImport) sayWherePhonesWork() {
+	if i.TwoStep {
+		i.Say("warning: with --two-step, these users can sign in only at a front-end of your own, " +
+			"and not at the portal, RADIUS or PAM")
+		return
+	}
+	i.Say("note: these users get their codes by SMS. That needs the SMS connector and, at a RADIUS gateway, the mode challenge")
 }
 
 // planTokenRows reads the tokens of the file, and finds their accounts and what earlier runs did. mapping may be nil.
@@ -257,6 +273,9 @@ func (i *FileImport) fetchPolicyIfImportAllowed(ctx context.Context, tenant stri
 	if !allowed {
 		return nil, fmt.Errorf("the import is refused: the policy of %s forbids it; "+
 			"`strongroom policy set %[1]s %s=true` allows it", tenant, setting)
+	}
+	if t.Policy.PasskeyRequired {
+		i.Say("warning: %s has passkey_required, so nothing that is imported signs a user in", tenant)
 	}
 	return &t.Policy, nil
 }

@@ -137,7 +137,7 @@ func (i *FileImport) checkOtherOwners(ctx context.Context, im *Import, rows []*R
 // sayWhatToDoWithFile is the last word of an import that has succeeded.
 func (i *FileImport) sayWhatToDoWithFile(rows []*Row) {
 	switch {
-	case i.Path == "-":
+	case i.Path == "-", i.FileFormat == PhonesFormat:
 	case i.isHandingOut():
 		i.Say("%s still has the secrets: keep it encrypted and unchanged while you have key fobs to give out, and then destroy it", i.Path)
 	case slices.ContainsFunc(rows, func(r *Row) bool { return len(r.Notes) > 0 }):

@@ -132,7 +132,7 @@ func TestCheckAppliesTheRuleOfEnrolment(t *testing.T) {
 		{&wire.Account{Protection: wire.Protection{Mode: wire.ProtectionTwoFactor}}, &wire.Policy{OpenEnrolment: true}, Refused, 0},
 	} {
 		r := &Row{}
-		if r.checkPhones(c.account, c.policy, false); r.Outcome != c.want || len(r.Notes) != c.notes {
+		if r.checkStepPhones(c.account, c.policy, false); r.Outcome != c.want || len(r.Notes) != c.notes {
 			t.Errorf("%+v: %+v", c, r)
 		}
 	}

@@ -43,6 +43,8 @@ type Import struct {
 	// Without it such a token is Refused by Check: it may be the same one, of an import whose file was edited since, or
 	// that ran elsewhere.
 	Beside bool
+	// TwoStep imports phones for two-step verification, instead of as ordinary ones.
+	TwoStep bool
 	// Proofs need Check, which gives each invitation to a row.
 	Proofs Proofs
 	// Create makes accounts that aren't there.

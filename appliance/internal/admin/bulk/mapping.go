@@ -92,6 +92,9 @@ func ReadMapping(r io.Reader, account *tabular.AccountChoice, state *tabular.Sta
 			return nil, err
 		}
 		from := row.Get(string(m.By))
+		if m.By == BySerial {
+			from = spreadsheet.TrimZeroFraction(from)
+		}
 		if err = row.Err; err == nil && from == "" {
 			without++
 		} else if err == nil {

@@ -22,8 +22,7 @@ import (
 	"strongroom.internal/cluster/text"
 )
 
-// Phones of two-step verification are imported like tokens, but without a journal: an account that has two-step
-// verification is left as it is, so nothing is imported twice.
+// Phones are imported like tokens, but without a journal: an account that has them already is left as it is.
 
 var numberColumn = []string{"number", "mobile", "mobile phone", "mobile number", "cell phone", "phone number", "phone", "telephone number", "telephone"}
 
@@ -125,6 +124,9 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 		return nil, errors.New("there is no account in the file")
 	}
 	for _, row := range rows {
+		if len(row.phones) == 0 && !row.isSettled() {
+			row.settle(Bad, "none of its numbers gets an SMS")
+		}
 		if _, err := parsePhoneNumber(row.Account, o.Country, &Row{}); row.Outcome == Bad && (err == nil || tabular.LooksSecret(row.Account)) {
 			row.Account = "" // the columns may be mixed up
 		}
@@ -151,6 +153,12 @@ func (r *Row) addPhonesOfLine(line tabular.Row, country string) error {
 }
 
 func (r *Row) addPhone(column string, line tabular.Row, country string) error {
+	use, word := findPhoneUse(line, column)
+	if use == getsNoSMS {
+		r.Notes = append(r.Notes, fmt.Sprintf("a number is left out, because the file marks it with %q: it gets no SMS", word))
+		return nil
+	}
+
 	number, err := parsePhoneNumber(line.Get(column), country, r)
 	label := line.Get("label")
 	switch {
@@ -163,7 +171,14 @@ func (r *Row) addPhone(column string, line tabular.Row, country string) error {
 	case slices.ContainsFunc(r.phones, func(p wire.NewCredential) bool { return p.Phone.Number.Reveal() == number }):
 		return fmt.Errorf("the account has this number already, see line %d", r.Line)
 	}
-	r.phones = append(r.phones, wire.NewCredential{Name: label, Phone: &wire.Phone{Number: wire.NewSecret(number)}})
+
+	position := len(r.phones)
+	if use == isMobile { // the first phone gets the codes
+		position = r.mobiles
+		r.mobiles++
+	}
+	phone := wire.NewCredential{Name: label, Phone: &wire.Phone{Number: wire.NewSecret(number)}}
+	r.phones = slices.Insert(r.phones, position, phone)
 	return nil
 }
 
@@ -236,17 +251,25 @@ func parseNationalNumber(digits, country string) (string, error) {
 
 var numberPunctuation = strings.NewReplacer("(", "", ")", "", ".", "", "/", "")
 
-// addPhones turns two-step verification on for an account, with phones that another system has verified.
+// addPhones gives an account the phones that another system has verified.
 func (im *Import) addPhones(ctx context.Context, r *Row) error {
 	var a *wire.Answer
-	change := wire.ProtectionChange{Mode: wire.ProtectionTwoStep, Imported: true, Phones: r.phones}
 	err := im.sendDespiteOverload(ctx, rand.Text(), func(request context.Context) (err error) {
-		a, err = im.Cluster.PutProtection(request, r.Account, change)
+		if im.TwoStep {
+			change := wire.ProtectionChange{Mode: wire.ProtectionTwoStep, Imported: true, Phones: r.phones}
+			a, err = im.Cluster.PutProtection(request, r.Account, change)
+		} else {
+			a, err = im.Cluster.ImportPhones(request, r.Account, wire.PhoneImport{Phones: r.phones})
+		}
 		return err
 	})
+	if wire.ProblemName(err) == "feature-level" {
+		return err
+	}
 	if err != nil {
 		return r.settleIfRefused(err)
 	}
+
 	r.Entry = a.Entry
 	r.settle(Imported, "")
 	return nil

@@ -44,6 +44,15 @@ var (
 		full-time part-time contractor intern probation vollzeit teilzeit probezeit`)
 )
 
+// IsNo reports whether a value is a way to write false.
+func IsNo(value string) bool { return no[normalizeName(value)] }
+
+// SaysNotInUse reports whether a word by itself marks a token as disabled or lost.
+func SaysNotInUse(word string) bool {
+	word = normalizeName(word)
+	return notInUse[word] || missingTokens[word]
+}
+
 // stateColumns lists the columns that are known to mark a person or a token as disabled, and how each does so. Its
 // keys are names as normalizeName returns them.
 var stateColumns = func() map[string]stateKind {

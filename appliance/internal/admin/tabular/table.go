@@ -19,16 +19,17 @@ type Table struct {
 	// Notes say what was guessed or left out. They are complete when all rows have been read.
 	Notes []string
 
-	body        rowSplitter
-	headings    Header
-	header      Row            // without cells if there is none
-	columnIndex map[string]int // where each column is
-	width       int            // up to the last column that is read
-	candidates  []string       // the names of the columns that could have the account, if there are several
-	subject     Subject
-	states      []stateColumn
-	isRead      map[int]bool    // by the index of a column
-	noted       map[string]bool // the formats of addNoteOnce
+	body         rowSplitter
+	headings     Header
+	isColumnName func(string) bool // by any of the names in the Header
+	header       Row               // without cells if there is none
+	columnIndex  map[string]int    // where each column is
+	width        int               // up to the last column that is read
+	candidates   []string          // the names of the columns that could have the account, if there are several
+	subject      Subject
+	states       []stateColumn
+	isRead       map[int]bool    // by the index of a column
+	noted        map[string]bool // the formats of addNoteOnce
 }
 
 // NewTable finds the header and the separator of a text that Load has returned. Titles above the header and unknown columns
@@ -49,6 +50,7 @@ func NewTable(content []byte, h Header) (*Table, error) {
 		return nil, err
 	}
 	t.headings, t.subject = h, h.Subject
+	t.isColumnName = MatchColumnNames(slices.Concat(h.Columns...))
 	t.findStateColumns(h.State)
 	if err := t.chooseAccountColumn(h.Account); err != nil {
 		return nil, err
@@ -201,26 +203,44 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 	}
 }
 
-// isOtherHeader reports whether a row begins a second list with other columns. One heading isn't enough, because a user
-// may be called "mail".
+// isPersonHeading matches usual headings of a list of people, whether or not a command reads them.
+var isPersonHeading = MatchColumnNames(slices.Concat(AccountColumn(), MailColumn(), []string{
+	"name", "full name", "display name", "first name", "last name", "given name", "surname", "department", "dept",
+	"vorname", "nachname", "abteilung", "nom", "prénom", "nombre",
+}))
+
+// isHeading reports whether a cell is a name of a column: one of this table, or any that such a table may have.
+func (t *Table) isHeading(cell string) bool {
+	name := normalizeName(cell)
+	if name == "" {
+		return false
+	}
+
+	isSame := func(heading string) bool { return normalizeName(heading) == name }
+	isOfThisTable := utf8.ValidString(cell) && slices.ContainsFunc(t.header.Cells, isSame)
+	return isOfThisTable || t.isColumnName(cell) || isPersonHeading(cell) || IsWorkAddressHeading(cell)
+}
+
+// isOtherHeader reports whether a row begins a second list, with other columns or other words for them. One heading
+// isn't enough, because a user may be called "mail".
 func (t *Table) isOtherHeader(row Row) bool {
 	if t.columnIndex == nil || slices.ContainsFunc(row.Cells, isAddress) {
 		return false
 	}
 
-	headings := map[int]bool{}
-	for _, i := range t.headings.findColumns(row) {
-		headings[i] = true
-	}
-	for i, cell := range row.Cells {
-		isSame := func(heading string) bool { return normalizeName(heading) == normalizeName(cell) }
-		if normalizeName(cell) != "" && utf8.ValidString(cell) && slices.ContainsFunc(t.header.Cells, isSame) {
-			headings[i] = true
+	headings, values := 0, 0
+	for _, cell := range row.Cells {
+		if t.isHeading(cell) {
+			headings++
+		}
+		if cell != "" {
+			values++
 		}
 	}
 
-	values := slices.DeleteFunc(slices.Clone(row.Cells), func(cell string) bool { return cell == "" })
-	return len(headings) >= 2 && 2*len(headings) > len(values)
+	account, hasAccount := t.columnIndex["account"]
+	hasHeadingAsAccount := hasAccount && isAccountHeading(row.At(account))
+	return headings >= 2 && (2*headings > values || hasHeadingAsAccount)
 }
 
 // isComment tells a comment from a row that begins with a value such as #1 or #N/A.

@@ -113,6 +113,7 @@ func (f *file) addTableRows(t *tabular.Table, parse func(tabular.Row, *tokenreco
 		if wrong == errSkip {
 			continue
 		}
+		record.Serial = spreadsheet.TrimZeroFraction(record.Serial)
 		if damage := spreadsheet.Damage(record.Serial); wrong == nil && damage != nil {
 			wrong = fmt.Errorf("its serial number is damaged in the file: %w", damage)
 		}

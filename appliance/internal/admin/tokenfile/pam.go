@@ -6,9 +6,11 @@ import (
 	"io"
 	"iter"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 )
 
@@ -21,6 +23,9 @@ var oathType = regexp.MustCompile(`^HOTP(?:/(?:E|T(\d+))(?:/(\d+))?)?$`)
 //
 // The PIN is - or + if there is none. The seed is hexadecimal. After a login, the counter is that of the last code, not the next.
 // pam_oath ignores the digits in the type, and takes a code as long as it is typed. So the last code decides the digits.
+//
+// It also reads the users file of Apache's mod_authn_otp, which has the same first five fields. Its counter is that of
+// the next code, and its type decides the digits.
 func readUsersOATH(r io.Reader) iter.Seq2[tokenrecord.Record, error] {
 	return readRecords(r, func(f *file) error {
 		return f.forEachLine(func(number int, line string) error {
@@ -49,7 +54,10 @@ func parseOATHUser(fields []string, record *tokenrecord.Record) (err error) {
 		record.Note("its PIN is not imported: the person types the code alone")
 	}
 	p := params{mode: "totp", period: kind[1], digits: kind[2]}
+	isOfApache := isApacheUser(fields)
 	switch hasLastCode := len(fields) > 5 && onlyDigits.MatchString(fields[5]); {
+	case isOfApache:
+		record.Note("it is read as a line of Apache's mod_authn_otp")
 	case hasLastCode && strconv.Itoa(len(fields[5])) != cmp.Or(p.digits, "6"):
 		p.digits = strconv.Itoa(len(fields[5]))
 		record.Note("its number of digits is taken from its last code, and is not that of its type")
@@ -67,10 +75,20 @@ func parseOATHUser(fields []string, record *tokenrecord.Record) (err error) {
 	if err := p.parseInto(record); err != nil {
 		return err
 	}
-	if p.mode == "hotp" && len(fields) > 5 {
+	if p.mode == "hotp" && len(fields) > 5 && !isOfApache {
 		record.URI.Counter++
 	}
 	return nil
+}
+
+var (
+	apacheTime   = regexp.MustCompile(`^\d{4}-\d\d-\d\dT[\d:]{8}Z$`) // those of pam_oath end in L
+	failureCount = regexp.MustCompile(`^\d{1,3}$`)
+)
+
+// isApacheUser reports whether mod_authn_otp has written a line. Its newer releases put a count of failures after the counter.
+func isApacheUser(fields []string) bool {
+	return len(fields) > 5 && (failureCount.MatchString(fields[5]) || slices.ContainsFunc(fields[5:], apacheTime.MatchString))
 }
 
 var (
@@ -84,7 +102,7 @@ func readGooglePAM(r io.Reader) iter.Seq2[tokenrecord.Record, error] {
 	return readRecords(r, func(f *file) error {
 		var record tokenrecord.Record
 		p := params{period: "30"} // the module's default, and so no guess
-		secret, scratch := "", false
+		secret, scratch, isDisabled := "", false, false
 		err := f.forEachLine(func(number int, line string) error {
 			option := append(strings.Fields(line), "", "")
 			switch {
@@ -100,6 +118,8 @@ func readGooglePAM(r io.Reader) iter.Seq2[tokenrecord.Record, error] {
 				p.mode, p.counter = "hotp", option[2]
 			case option[1] == "STEP_SIZE":
 				p.period = option[2]
+			case slices.ContainsFunc(strings.Split(option[1], "_"), tabular.SaysNotInUse) && !tabular.IsNo(option[2]):
+				isDisabled = true
 			case forkOption.MatchString(option[1]):
 				return errors.New("line " + strconv.Itoa(number) + " has an option that may change the codes; put the token into a csv file")
 			case option[1] == "TIME_SKEW":
@@ -116,6 +136,9 @@ func readGooglePAM(r io.Reader) iter.Seq2[tokenrecord.Record, error] {
 		}
 		if record.URI.Secret, err = parseBase32Secret(secret, &record); err != nil {
 			return f.addRecord(record, err)
+		}
+		if isDisabled {
+			return f.addRecord(record, errors.New("an option marks it as disabled"+leaveOutAdvice))
 		}
 		if p.mode == "" {
 			return f.addRecord(record, errors.New("it has neither the option TOTP_AUTH nor HOTP_COUNTER"))

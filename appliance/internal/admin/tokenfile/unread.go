@@ -72,6 +72,9 @@ func checkExtraCells(row tabular.Row, count int, record *tokenrecord.Record) err
 	hasExtra := false
 	for i := count; i < len(row.Cells); i++ {
 		value := row.At(i)
+		if tabular.SaysNotInUse(value) {
+			return fmt.Errorf("its column %d marks it as disabled%s", i+1, leaveOutAdvice)
+		}
 		if findContradiction("", value, &record.URI) != "" || onlyDigits.MatchString(value) && value != "0" {
 			return fmt.Errorf("its column %d is not a part of this format, and may change its codes; remove it, or add a header and read it as csv", i+1)
 		}

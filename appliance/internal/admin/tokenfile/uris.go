@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
@@ -78,6 +79,8 @@ func checkDroppedParams(query url.Values, uri *otp.URI) error {
 		case lower != name && slices.Contains([]string{"algorithm", "digits", "period", "counter"}, lower):
 			return errors.New("its parameter " + lower + " has capitals, which some apps ignore; write it in lower case, or remove it")
 		case slices.Contains([]string{"secret", "issuer", "algorithm", "digits", "period", "counter"}, lower):
+		case tabular.SaysNotInUse(lower) && !tabular.IsNo(value), tabular.SaysNotInUse(value) && strings.HasPrefix(lower, "stat"):
+			return errors.New("a parameter marks it as disabled" + leaveOutAdvice)
 		case findContradiction(lower, value, uri) != "":
 			return errors.New("a parameter that apps don't know gives the token a different " +
 				findContradiction(lower, value, uri) + "; use algorithm, digits, period and counter")

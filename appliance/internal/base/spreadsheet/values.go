@@ -69,3 +69,11 @@ func isWordOfValue(word string) bool {
 	}
 	return false
 }
+
+// TrimZeroFraction removes the ".0" that table tools add to a whole number. It returns any other text as it is.
+func TrimZeroFraction(cell string) string {
+	if digits, has := strings.CutSuffix(cell, ".0"); has && digits != "" && strings.Trim(digits, "0123456789") == "" {
+		return digits
+	}
+	return cell
+}
