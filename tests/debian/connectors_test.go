@@ -54,14 +54,37 @@ func runConnectors(t *testing.T, r release) {
 		runuser -u strongroom-radius cat radius/key.pem >/dev/null`)
 }
 
+func TestUpgradeLeavesAConnectorRunningThatWouldNotStart(t *testing.T) {
+	onEachRelease(t, keepConnectorRunning)
+}
+
+func keepConnectorRunning(t *testing.T, r release) {
+	m := r.bootLab(t, "")
+	m.follow("block:radius-key", "")
+	m.follow("block:radius-start", "s/192.0.2.10/127.0.0.1/; s/wifi.secret/vpn.secret/; s/ldap[12].acme.example/127.0.0.1/g")
+	m.await("journalctl -u strongroom-connect@radius | grep listening")
+	const showPID = "systemctl show -P MainPID strongroom-connect@radius strongroom"
+	before := strings.Fields(m.run(showPID))
+
+	said := m.run(`sed -i '/^\[ldap\]/,/^# account_attribute/d' /etc/strongroom/radius.toml; apt-get install -y /mnt/next.deb 2>&1`)
+	m.await("test ! -e /run/strongroom-restart-connectors")
+
+	if after := strings.Fields(m.run(showPID)); after[0] != before[0] || !strings.Contains(said, "gateway_checks_password = true") {
+		t.Errorf("the processes %v became %v, and the package says:\n%s", before, after, said)
+	}
+}
+
 func TestPAMTakesACodeOnce(t *testing.T) { onEachRelease(t, signInThroughPAM) }
 
 func signInThroughPAM(t *testing.T, r release) {
 	m := r.bootLab(t, "pamtester openssh-server sudo")
 	m.follow("block:pam-key", "")
-	rig.Write(t, m.dir+"/etc/pam.d/test", codeblock.Text(t, "block:pam-sudo"))
+	rig.Write(t, m.dir+"/etc/pam.d/test", codeblock.Text(t, "block:pam-sshd-key"))
+	rig.Write(t, m.dir+"/root/sudo-lines", codeblock.Text(t, "block:pam-sudo"))
 	rig.Write(t, m.dir+"/etc/ssh/sshd_config.d/00-strongroom.conf", codeblock.Text(t, "block:pam-sshd"))
-	m.run(`sed -i '/^@include common-auth/r /etc/pam.d/test' /etc/pam.d/{sudo,sshd}; sed -i '/^@include common-auth/d' /etc/pam.d/sshd
+	m.run(`systemctl start ssh; if strongroom connect pam check; then exit 1; fi
+		sed -i -e '/^@include common-auth/{r /root/sudo-lines' -e 'd}' /etc/pam.d/{sudo,sudo-i}
+		sed -i -e '/^@include common-auth/{r /etc/pam.d/test' -e 'd}' /etc/pam.d/sshd; strongroom connect pam check
 		systemctl restart ssh; ssh-keygen -q -N '' -t ed25519 -f key; printf '#!/bin/sh\ncat /root/code' >ask; chmod +x ask
 		cp /var/lib/strongroom-pam/key.pem old; systemctl is-active strongroom-pam-renew.timer; systemctl start strongroom-pam-renew
 		! cmp -s old /var/lib/strongroom-pam/key.pem`)

@@ -3,7 +3,9 @@
 package interop
 
 import (
+	"bufio"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -148,8 +150,42 @@ max-ban-score = 0
 	})
 }
 
+// startOpenVPNClient answers the question for the second field as a desktop client does, through the management interface.
+func (s *site) startOpenVPNClient(port, password, code string, hasSecondField bool) *rig.Program {
+	arguments := []string{
+		"--client", "--dev", "null", "--disable-dco", "--ifconfig-noexec", "--route-noexec", "--nobind",
+		"--remote", "127.0.0.1", port, "--ca", s.dir + "/tls.pem", "--reneg-sec", "2", "--hand-window", "10", "--verb", "3",
+	}
+	if !hasSecondField {
+		typed := rig.Write(s.t, s.dir+"/typed", "ann\n"+password+code+"\n")
+		return rig.Start(s.t, "openvpn", append(arguments, "--auth-user-pass", typed)...)
+	}
+
+	socket := s.dir + "/management"
+	client := rig.Start(s.t, "openvpn", append(arguments, "--config", s.write("client.conf", "block:openvpn-second-field", ""),
+		"--auth-user-pass", "--management", socket, "unix", "--management-query-passwords")...)
+	client.Await("MANAGEMENT: unix domain socket listening")
+	conn, err := net.Dial("unix", socket)
+	rig.Check(s.t, err)
+	s.t.Cleanup(func() { _ = conn.Close() })
+
+	for lines := bufio.NewScanner(conn); !strings.Contains(lines.Text(), "username/password SC:"); {
+		if !lines.Scan() {
+			s.t.Fatalf("OpenVPN asks for no second field: %v", lines.Err())
+		}
+	}
+	encode := base64.StdEncoding.EncodeToString
+	_, err = fmt.Fprintf(conn, "username Auth ann\npassword Auth SCRV1:%s:%s\n", encode([]byte(password)), encode([]byte(code)))
+	rig.Check(s.t, err)
+	return client
+}
+
+func TestOpenVPNNeedsPasswordAndCode(t *testing.T) { signInThroughOpenVPN(t, false) }
+
+func TestOpenVPNTakesTheCodeInASecondField(t *testing.T) { signInThroughOpenVPN(t, true) }
+
 // The server's tun device stays down and gets no address. Clients have none.
-func TestOpenVPNNeedsPasswordAndCode(t *testing.T) {
+func signInThroughOpenVPN(t *testing.T, hasSecondField bool) {
 	s := newSite(t)
 	connector := s.connect("block:openvpn-gateway")
 	s.write("radiusplugin.cnf", "block:openvpn-plugin", "")
@@ -170,9 +206,7 @@ keepalive 1 60
 verb 3
 `, port, s.dir))).Await("Initialization Sequence Completed")
 	s.twoFactors(func(password, code string) (string, bool) {
-		client := rig.Start(t, "openvpn", "--client", "--dev", "null", "--disable-dco", "--ifconfig-noexec", "--route-noexec", "--nobind",
-			"--remote", "127.0.0.1", port, "--ca", s.dir+"/tls.pem", "--reneg-sec", "2", "--hand-window", "10", "--verb", "3",
-			"--auth-user-pass", rig.Write(t, s.dir+"/typed", "ann\n"+password+code+"\n"))
+		client := s.startOpenVPNClient(port, password, code, hasSecondField)
 		defer client.Stop()
 		if client.Await("AUTH_FAILED|Initialization Sequence Completed") == "AUTH_FAILED" {
 			return client.Said(), false
