@@ -192,8 +192,12 @@ func writeSSHKeyPair(path string, key crypto.Signer, passphrase string) error {
 }
 
 // Approved has as many operators sign a proposal as it needs: Approved(ctx)(operator.PutPolicy(…)).
+// What is like that already needs no proposal.
 func (r *Rack) Approved(ctx context.Context) func(*wire.Proposal, error) error {
 	return func(p *wire.Proposal, err error) error {
+		if wire.ProblemName(err) == "no-change" {
+			return nil
+		}
 		if err != nil {
 			return err
 		}

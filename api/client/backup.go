@@ -15,10 +15,19 @@ import (
 // Backup writes a backup. from is the index of its first log entry: 0, or the end of an earlier backup. After an error, what was
 // written is not a complete backup.
 func (c *Client) Backup(ctx context.Context, from int64, to io.Writer) error {
+	return c.downloadFromAnyNode(ctx, "/v1/backup?from="+strconv.FormatInt(from, 10), to)
+}
+
+// ScheduledBackup writes what a drill reads: see [wire.BackupQuery.Scheduled].
+func (c *Client) ScheduledBackup(ctx context.Context, to io.Writer) error {
+	return c.downloadFromAnyNode(ctx, "/v1/backup?scheduled=true", to)
+}
+
+func (c *Client) downloadFromAnyNode(ctx context.Context, path string, to io.Writer) error {
 	nodes, keyRetry := &c.nodes, c.newKeyRefusalRetry()
 	for r := nodes.newFailover(); ; {
 		at, addr := r.nextNode()
-		err := c.downloadBackup(ctx, addr, "/v1/backup?from="+strconv.FormatInt(from, 10), to)
+		err := c.downloadBackup(ctx, addr, path, to)
 		failure, again := err.(*attemptError)
 		if !again {
 			if again, err = keyRetry.renewIfRefused(ctx, err); !again {

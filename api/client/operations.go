@@ -504,7 +504,8 @@ func (c *Client) DecideProposal(ctx context.Context, id string, r wire.Ballot) (
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/proposals/{id}/decisions", r, id)
 }
 
-// PutOperators proposes to change the operators or the number of approvals. It cancels all other open proposals.
+// PutOperators proposes to change the operators or the number of approvals. It cancels all other open proposals. As
+// many of the operators who stay must sign as an approval will need.
 func (c *Client) PutOperators(ctx context.Context, r wire.Roster) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/operators", r)
 }

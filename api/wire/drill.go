@@ -4,8 +4,8 @@ import "time"
 
 // DisasterRecovery says whether the cluster could be restored if all nodes were lost.
 type DisasterRecovery struct {
-	// Proved: within the last 100 days, a drill has opened a backup from off the nodes in a safe, with seeds if the
-	// cluster has any. Neither the keys nor the operators have changed since, a recent backup exists, and scheduled
+	// Proved: within the last 100 days, a drill has opened a backup from off the nodes in a safe: with a schedule,
+	// one from the backup place. Neither the keys nor the operators have changed since, a recent backup exists, and scheduled
 	// backups work. If a node wrote its backups off the nodes at that drill, one still does.
 	// No: the last drill has failed, or no backup is known.
 	Verdict string `json:"verdict" enum:"proved,not proved,no"`
@@ -73,6 +73,8 @@ type LastDrill struct {
 	Seeds int64 `json:"seeds"`
 	// How many of them the safe has unwrapped and used.
 	SeedsTried int64 `json:"seeds_tried"`
+	// Whether its backup came from elsewhere than the backup place of the node that answers.
+	ReadOtherPlace bool `json:"read_other_place,omitzero"`
 }
 
 // KnownSafe is a safe as it has last reported itself.

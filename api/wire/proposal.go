@@ -23,6 +23,8 @@ type Proposal struct {
 	SupportCase SupportCase `json:"support_case,omitzero"`
 	// Why it failed.
 	Outcome string `json:"outcome,omitzero" example:"conflict"`
+	// For a change of the operators: those who stay and haven't signed, while too few of them have.
+	Awaits []string `json:"awaits,omitzero"`
 	// How many operators must approve it.
 	Needed     int      `json:"needed"`
 	ApprovedBy []string `json:"approved_by,omitzero"`

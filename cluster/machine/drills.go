@@ -115,6 +115,31 @@ type Drill struct {
 
 	// LacksRecoveryKeys says that the safe couldn't give the recovery keys that nodes on the image make now.
 	LacksRecoveryKeys bool `cbor:"12,keyasint,omitempty"`
+
+	// Source is nil below LevelDrillSources, and in the drills of release 1.11.
+	Source *BackupSource `cbor:"13,keyasint,omitempty"`
+}
+
+// LevelDrillSources is the feature level from which a drill may have a Source.
+const LevelDrillSources = account.LevelSafeDefaults
+
+// BackupSource says where a drill has read its backup.
+type BackupSource struct {
+	IsScheduled bool   `cbor:"1,keyasint,omitempty"` // a node's schedule has made the file
+	Bucket      string `cbor:"2,keyasint,omitempty"` // its name; empty for a folder
+}
+
+// line returns the line of a drill's text, which is empty for a nil source.
+func (s *BackupSource) line() string {
+	if s == nil {
+		return ""
+	}
+	return fmt.Sprintf("source: scheduled %t, bucket %s\n", s.IsScheduled, quoteASCII(s.Bucket))
+}
+
+// hasPassed reports whether there is a drill that has passed, with a backup from the schedule or not.
+func (q *Drill) hasPassed(isScheduled bool) bool {
+	return q != nil && q.Problem == "" && q.Source != nil && q.Source.IsScheduled == isScheduled
 }
 
 func (q *Drill) hasSafeFailed() bool { return q.Problem != "" && q.IsSafesFault }
@@ -136,8 +161,9 @@ func (q *Drill) Text(cluster string) string {
 		result += ", but it can't give the nodes' recovery keys"
 	}
 	return fmt.Sprintf("strongroom drill v1\ncluster: %s\nnumber: %d\nversions in the safe: %v\n"+
-		"its folder: roster %d, epoch %d\nbackup: %s\nseeds: %d tried of %d\nresult: %s\n",
-		cluster, q.Number, q.Versions, q.FolderRoster, q.FolderEpoch, q.Backup.describe(), q.SeedsTried, q.Seeds, result)
+		"its folder: roster %d, epoch %d\nbackup: %s\n%sseeds: %d tried of %d\nresult: %s\n",
+		cluster, q.Number, q.Versions, q.FolderRoster, q.FolderEpoch, q.Backup.describe(), q.Source.line(),
+		q.SeedsTried, q.Seeds, result)
 }
 
 // Validate refuses a result that is too long.
@@ -152,7 +178,11 @@ func (q *Drill) check(string) error { return q.Validate() }
 
 func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 	result, state := decision{entryDraft: entryDraft{operation: "drill-recovery"}}, State{tx}
-	isKnown, errLevel := state.AtLeast(LevelDrills)
+	neededLevel := uint32(LevelDrills)
+	if q.Source != nil {
+		neededLevel = LevelDrillSources
+	}
+	isKnown, errLevel := state.AtLeast(neededLevel)
 	info, _, errInfo := state.Cluster()
 	approved, errSafe := state.Safe()
 	safes, errSafes := state.SafeStatements()
@@ -182,7 +212,12 @@ func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 
 	// An outdated backup, or an outdated second safe, says nothing about a restore of the present cluster.
 	isSafeCurrent := isApproved || CheckSafeIsCurrent(q.Versions, basis.Keys) == nil
-	if isUnsignedFailure || isSafeCurrent && (q.hasSafeFailed() || basis.NameChange(q.Backup.Basis) == "") {
+	isAboutPresent := isSafeCurrent && (q.hasSafeFailed() || basis.NameChange(q.Backup.Basis) == "")
+
+	// A backup by hand says less than one from the backup place, so its drill doesn't replace that proof.
+	provesLess := hasWriterOffNodes && q.hasPassed(false) && record.Last.hasPassed(true) &&
+		basis.NameChange(record.Last.Backup.Basis) == ""
+	if (isUnsignedFailure || isAboutPresent) && !provesLess {
 		last := *q
 		last.Backup.Basis = basis
 		record.Last, record.LastTime = &last, now

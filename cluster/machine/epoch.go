@@ -326,17 +326,6 @@ func ListSeeds(key, value []byte) (seeds []StoredSeed, err error) {
 	return seeds, nil
 }
 
-// SearchForSeed reads up to limit accounts, until one has a seed. isComplete is false if it has stopped at the limit.
-func (s State) SearchForSeed(limit int) (found, isComplete bool, err error) {
-	errScan := s.Scan([]byte(accountPrefix), nil, func(key, value []byte) bool {
-		var seeds []StoredSeed
-		seeds, err = ListSeeds(key, value)
-		found, limit = len(seeds) > 0, limit-1
-		return !found && err == nil && limit > 0
-	})
-	return found, limit > 0, errors.Join(err, errScan)
-}
-
 // Revised returns the records to overwrite when a backup is restored, by database key. The safe (the offline HSM) may
 // know newer operators (roster) and newer versions of the wrapping key than the backup does. versions lists the safe's
 // versions, oldest first.

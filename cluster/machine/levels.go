@@ -43,6 +43,7 @@ import (
 //	   had a factor until two-factor is turned off. A tenant says whether a second factor is required.
 //	   A trusted browser's token is a MAC under the pepper. Access rules bind every client that isn't exempt.
 //	   Phones can be imported without two-step verification.
+//	   A change of the operators needs signatures of those who stay. A drill says where its backup came from.
 //	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
 //
 // Only a test changes it, to have the program of the last release.

@@ -365,10 +365,15 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 		return result, err
 	}
 	proposal.recordVote(q, check, standing)
+	missingProofs, _, err := state.MissingKeyProofs(&proposal)
+	if err != nil {
+		return result, err
+	}
+
 	var done decision
 	var over []Proposal // since the act is done
 	switch {
-	case len(proposal.Yes) >= proposal.Needed:
+	case len(proposal.Yes) >= proposal.Needed && missingProofs == 0:
 		if done, err = proposal.executeAct(tx, now); err != nil {
 			return result, err
 		}

@@ -25,15 +25,3 @@ func TestIncrementalBackupIsSelfContained(t *testing.T) {
 		t.Errorf("it needs earlier backups: %+v", about)
 	}
 }
-
-func TestNodeKnowsWhetherAnyAccountHasASeed(t *testing.T) {
-	t.Parallel()
-	n := nodetest.New(t)
-
-	for i, tenant := range []string{"a-without-seeds", "b-with-a-seed"} {
-		n.FillAccounts(t, tenant, i+1) // the first account gets no factor
-		if got, err := node.View(n.Node, n.MayHaveSeeds); err != nil || got != (i > 0) {
-			t.Errorf("after the tenant %s: %t, %v", tenant, got, err)
-		}
-	}
-}

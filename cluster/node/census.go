@@ -20,22 +20,6 @@ type accountCensus struct {
 	locked  atomic.Int64 // with phantoms, or the metric would tell which names are accounts
 	tenants atomic.Pointer[map[string]Counts]
 	next    time.Time // of countAccounts's goroutine alone
-
-	foundNoSeed atomic.Bool
-}
-
-// maxSeedSearch is how many accounts MayHaveSeeds reads by itself.
-const maxSeedSearch = 2000
-
-// MayHaveSeeds is false if no account has a seed. If the first accounts have none, the last census answers for the rest.
-func (n *Node) MayHaveSeeds(s machine.State) (bool, error) {
-	found, isComplete, err := s.SearchForSeed(maxSeedSearch)
-	if found || isComplete || err != nil {
-		return found, err
-	}
-
-	n.census.wanted.Store(true)
-	return !n.census.foundNoSeed.Load(), nil
 }
 
 // Counts returns the last counts of a tenant, and asks for new ones. found is false until the first are there.
@@ -59,14 +43,9 @@ func (n *Node) countAccounts(ctx context.Context) error {
 		return err
 	}
 	all, locked, now := make(map[string]Counts, len(tenants)), int64(0), n.Time()
-	hasSeed := false
 	for _, tenant := range tenants {
 		c := Counts{At: Moment(now)}
 		if err := n.forEachAccount(ctx, tenant, func(_ machine.State, a machine.Listed) bool {
-			for i := range a.State.Credentials {
-				hasSeed = hasSeed || len(a.State.Credentials[i].Seed) > 0
-			}
-
 			x := a.State.Summary(now)
 			if locked += oneIf(x.Locked); !a.State.Phantom {
 				c.Total++
@@ -82,7 +61,6 @@ func (n *Node) countAccounts(ctx context.Context) error {
 		all[tenant] = c
 	}
 	n.census.locked.Store(locked)
-	n.census.foundNoSeed.Store(!hasSeed)
 	n.census.tenants.Store(&all)
 	return nil
 }

@@ -84,6 +84,8 @@ type Node struct {
 	Config // with its defaults filled in; must not be changed
 
 	LastBackup atomic.Pointer[LastBackup] // nil: this node has no schedule for backups, or has just started
+	// Schedule is nil like LastBackup.
+	Schedule atomic.Pointer[ScheduledBackups]
 	// BackupPlace is where this node's backups go. It is nil until that is known.
 	BackupPlace atomic.Pointer[BackupPlace]
 	// FindPINFileInClear returns the path of the module's PIN, unless that is sealed. Set it before the node serves, or never.

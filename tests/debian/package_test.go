@@ -130,7 +130,10 @@ func installUpgradeAndPurge(t *testing.T, r release) {
 	m.fails(ask+" </dev/shm/code", "the outcome is wrong")
 	m.run(strings.Replace(verify, "--totp", "--totp --now '30 seconds'", 1))
 
-	m.run("apt-get purge -y strongroom")
+	// The other nodes go on using a folder that is mounted for the backups.
+	m.run(`mount -t tmpfs shared /var/backups/strongroom; install -o strongroom /dev/null /var/backups/strongroom/own`)
+	m.run(`uid=$(id -u strongroom); apt-get purge -y strongroom; test $(stat -c %u /var/backups/strongroom/own) = $uid
+		umount /var/backups/strongroom; rmdir /var/backups/strongroom`)
 	if d := cmp.Diff(before, m.run(traces)); d != "" {
 		t.Errorf("-before the installation +after the purge:\n%s", d)
 	}

@@ -132,7 +132,7 @@ func (c *company) prepareSafe() {
 	}
 	maps.Copy(c.alice.answers, map[string]string{
 		"Kind of safe": string(c.safe), "New passphrase of the safe": "the safe's passphrase",
-		"PIN of the safe's security officer": "the safe's passphrase",
+		"Passphrase of the safe": "the safe's passphrase",
 	})
 }
 

@@ -44,7 +44,7 @@ func TestEveryActHasAnEntry(t *testing.T) {
 	rig.Check(t, approved(r.Operator.StopLogDeletion(ctx)))
 	_, err = r.IssueClient(ctx, firmwaresim.Helpdesk, x.Name, "acts")
 	rig.Check(t, err)
-	act("propose-act done - *", "approve-act done - *", "remove-node not-found - nobody", "set-log-retention done - -",
+	act("propose-act done - *", "approve-act done - *", "set-log-retention done - -",
 		"set-log-witnesses done - -", "record-archive done - "+head.Tree(),
 		"stop-log-deletion done - -",
 		"admit-client done - *")

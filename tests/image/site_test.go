@@ -123,7 +123,7 @@ func (s *site) start(person, line string) *rig.Terminal {
 	c.Env = []string{"HOME=" + c.Dir, "TERM=dumb", "PATH=" + s.programs + ":" + os.Getenv("PATH")}
 	const passphrase = "a long enough passphrase"
 	answers := map[string]string{
-		"New passphrase": passphrase, "The same again": passphrase, "Passphrase of": passphrase, "PIN of the safe": passphrase,
+		"New passphrase": passphrase, "The same again": passphrase, "Passphrase of": passphrase,
 		"Do you sign": "yes", "Kind of safe": "software", "State key of the safe": s.stateKey,
 		"Enter passphrase": passphrase, // of ssh-keygen
 	}

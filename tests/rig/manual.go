@@ -124,7 +124,7 @@ var (
 	names     = regexp.MustCompile(`\b(n[0-9]+)(\.strongroom\.example:730[01]|\.toml)?\b`)
 	codeWords = regexp.MustCompile(`\b(NODE[0-9]|CLUSTER)\b`)
 	others    = regexp.MustCompile("Others run `(strongroom proposal approve [a-z0-9]+)`")
-	prompts   = regexp.MustCompile(`(Type (\S+) to continue: |PIN of the safe's security officer: |yes, no(, y, n)?\? )$`)
+	prompts   = regexp.MustCompile(`(Type (\S+) to continue: |PIN of the safe's security officer: |Passphrase of the safe: |yes, no(, y, n)?\? )$`)
 )
 
 // do runs a line, and has another operator approve what it proposes to operators.

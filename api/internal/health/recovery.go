@@ -30,7 +30,7 @@ type recoveryFacts struct {
 	keyUses           []wire.OperatorKeyUse
 	hasWriterOffNodes bool // any member, also one that is down
 
-	mayHaveSeeds bool // only set if the last drill's backup had none
+	bucket string // to which this node writes its backups; empty for a folder
 
 	node           string
 	lacksPIN       bool
@@ -45,12 +45,15 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 		now:      m.node.Now(),
 		lacksPIN: m.node.LacksPIN || strings.Contains(status.Info.Warning, hsm.WarningKeyWithoutPIN),
 	}
+	if place := m.node.BackupPlace.Load(); place != nil {
+		f.bucket = node.NameBucket(place.To)
+	}
 	if find := m.node.FindPINFileInClear; find != nil {
 		f.pinFileInClear, f.pinFileError = find()
 	}
 
 	return node.View(m.node, func(s machine.State) (*wire.DisasterRecovery, error) {
-		var errs [9]error
+		var errs [8]error
 		f.basis, errs[0] = s.RestoreBasis()
 		f.roster, _, errs[1] = s.Roster()
 		f.approved, errs[2] = s.Safe()
@@ -59,9 +62,6 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 		f.nodeKeys, errs[5] = s.RecoveryKeys()
 		f.keyUses, errs[6] = ListKeyUses(s)
 		f.hasWriterOffNodes, errs[7] = s.HasWriterOffNodes()
-		if last := f.drills.Last; last != nil && last.Seeds == 0 {
-			f.mayHaveSeeds, errs[8] = m.node.MayHaveSeeds(s)
-		}
 		return f.describeRecovery(), errors.Join(errs[:]...)
 	})
 }
@@ -80,6 +80,7 @@ func (f *recoveryFacts) describeRecovery() *wire.DisasterRecovery {
 			At: node.Moment(f.drills.LastTime), Problem: d.Problem, BackupMadeAt: node.Moment(d.Backup.Made),
 			Seeds: d.Seeds, SeedsTried: d.SeedsTried,
 		}
+		r.LastDrill.ReadOtherPlace = f.describeOtherSource() != ""
 	}
 	for _, s := range f.safes {
 		r.Safes = append(r.Safes, wire.KnownSafe{
@@ -101,20 +102,43 @@ func (f *recoveryFacts) describeRecovery() *wire.DisasterRecovery {
 // drillLifetime is how long a drill counts: a quarter, and some days to spare.
 const drillLifetime = 100 * oneDay
 
-const (
-	runDrill          = "Run `strongroom backup verify --safe FOLDER BACKUP` with the newest backup."
-	backUpAndRunDrill = "Run `strongroom backup make FILE`, and then `strongroom backup verify --safe FOLDER FILE`."
-)
+// adviseDrill returns the drill that can prove the recovery. With a schedule, it has to read the scheduled backups.
+func (f *recoveryFacts) adviseDrill() string {
+	switch {
+	case f.scheduled != nil && f.hasWriterOffNodes:
+		return "Run `strongroom backup verify --safe FOLDER`, which reads the backup place."
+	case f.scheduled != nil:
+		return "Set backup.to to a bucket or a network folder. Or copy the scheduled backups off the nodes, " +
+			"and run `strongroom backup verify --safe FOLDER BACKUP` with that copy."
+	case slices.ContainsFunc(f.listUsableBackups(), f.isCurrentAndOffNodes):
+		return "Run `strongroom backup verify --safe FOLDER BACKUP` with the newest backup."
+	}
+	return "Run `strongroom backup make FILE`, and then `strongroom backup verify --safe FOLDER FILE`."
+}
+
+// describeOtherSource says why the last drill's backup doesn't stand for those in the backup place, or returns "". A
+// drill from before sources were recorded counts until it expires.
+func (f *recoveryFacts) describeOtherSource() string {
+	source := f.drills.Last.Source
+	switch {
+	case f.scheduled == nil || source == nil:
+		return ""
+	case !source.IsScheduled:
+		return "the last drill has opened a backup that was made by hand, and none from the backup place"
+	case f.bucket != "" && source.Bucket != f.bucket:
+		return "the last drill hasn't read the bucket " + f.bucket
+	case f.bucket == "" && f.hasWriterOffNodes && (source.Bucket != "" || !f.drills.HadWriterOffNodes):
+		return "the backup place has changed since the last drill"
+	}
+	return ""
+}
 
 // chooseVerdict returns the verdict. Unless it is proved, it also returns the reason and the next step.
 func (f *recoveryFacts) chooseVerdict() (verdict, reason, next string) {
 	backups, drill := f.listUsableBackups(), f.drills.Last
 	isStillLooking := f.scheduled != nil && f.scheduled.Unknown
 
-	next = backUpAndRunDrill
-	if slices.ContainsFunc(backups, f.isCurrentAndOffNodes) {
-		next = runDrill
-	}
+	next = f.adviseDrill()
 
 	switch {
 	case drill != nil && drill.Problem != "" && f.isCurrent(drill.Backup):
@@ -130,11 +154,11 @@ func (f *recoveryFacts) chooseVerdict() (verdict, reason, next string) {
 		return wire.VerdictNotProved, f.basis.NameChange(drill.Backup.Basis) + " since the last drill", next
 	case drill.Backup.IsOnNode:
 		return wire.VerdictNotProved, "the backup of the last drill is on a node, and would be lost with it",
-			"Run `strongroom backup verify --safe FOLDER BACKUP` on a machine that is not a node."
+			"Use a machine that is not a node. " + next
 	case !f.isWithin(f.drills.LastTime, drillLifetime):
 		return wire.VerdictNotProved, fmt.Sprintf("no drill has passed in the last %d days", drillLifetime/oneDay), next
-	case drill.Seeds == 0 && f.mayHaveSeeds:
-		return wire.VerdictNotProved, "the backup of the last drill had no seeds yet", backUpAndRunDrill
+	case f.describeOtherSource() != "":
+		return wire.VerdictNotProved, f.describeOtherSource(), next
 	case f.drills.HadWriterOffNodes && !f.hasWriterOffNodes:
 		return wire.VerdictNotProved, "a node wrote its backups off the nodes at the last drill, and none does now",
 			"Set backup.to to a bucket or a network folder again. If you copy the backups off the nodes yourself, " +

@@ -65,8 +65,6 @@ func TestProofIsAboutToday(t *testing.T) {
 		"own copies, day 100":  {func(f *facts) { f.scheduleAfter(100) }, ""},
 		"own copies, day 101":  {func(f *facts) { f.scheduleAfter(101) }, "last 100 days"},
 		"a drill dated ahead":  {func(f *facts) { f.scheduleAfter(-400) }, "last 100 days"},
-		"the first seed":       {func(f *facts) { f.mayHaveSeeds = true }, "no seeds"},
-		"a drill with seeds":   {func(f *facts) { f.mayHaveSeeds, f.drills.Last.Seeds = true, 1 }, ""},
 		"an old manual backup": {passThreeDays, "last two days"},
 		"a stalled schedule":   {func(f *facts) { f.scheduleAfter(0); passThreeDays(f) }, "no recent"},
 		"a weekly schedule":    {func(f *facts) { f.scheduleAfter(0).Every = 7 * oneDay; passThreeDays(f) }, ""},
@@ -79,6 +77,35 @@ func TestProofIsAboutToday(t *testing.T) {
 	} {
 		f := newProvedFacts()
 		c.change(f)
+		verdict, reason, _ := f.chooseVerdict()
+		if (verdict == wire.VerdictProved) != (c.reason == "") || !strings.Contains(reason, c.reason) {
+			t.Errorf("%s: the verdict is %q, because %q; want the reason %q", name, verdict, reason, c.reason)
+		}
+	}
+}
+
+func TestOnlyTheBackupPlaceProvesRecovery(t *testing.T) {
+	type source = machine.BackupSource
+	for name, c := range map[string]struct {
+		source                  *source
+		bucket                  string
+		wasOffNodes, isOffNodes bool
+		reason                  string // empty: it is proved
+	}{
+		"a file by hand":       {source: &source{}, reason: "by hand"},
+		"a copy of the folder": {source: &source{IsScheduled: true}},
+		"a drill of 1.11":      {bucket: "main", wasOffNodes: true, isOffNodes: true},
+		"the bucket":           {&source{IsScheduled: true, Bucket: "main"}, "main", true, true, ""},
+		"another bucket":       {&source{IsScheduled: true, Bucket: "old"}, "main", true, true, "the bucket main"},
+		"a move to a bucket":   {&source{IsScheduled: true}, "main", false, true, "the bucket main"},
+		"a shared folder":      {&source{IsScheduled: true}, "", true, true, ""},
+		"a move to a share":    {&source{IsScheduled: true}, "", false, true, "has changed"},
+	} {
+		f := newProvedFacts()
+		f.scheduleAfter(0)
+		f.drills.Last.Source, f.bucket = c.source, c.bucket
+		f.drills.HadWriterOffNodes, f.hasWriterOffNodes = c.wasOffNodes, c.isOffNodes
+
 		verdict, reason, _ := f.chooseVerdict()
 		if (verdict == wire.VerdictProved) != (c.reason == "") || !strings.Contains(reason, c.reason) {
 			t.Errorf("%s: the verdict is %q, because %q; want the reason %q", name, verdict, reason, c.reason)

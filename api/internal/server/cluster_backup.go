@@ -51,7 +51,13 @@ func (a *API) serveBackup(w http.ResponseWriter, c *call, q *wire.BackupQuery) e
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Trailer", wire.ContentDigest)
-	err := a.node.BackupFor(c.r.Context(), c.Caller, q.From, d)
+
+	var err error
+	if q.Scheduled {
+		err = a.node.ExportScheduledBackup(c.r.Context(), c.Caller, d)
+	} else {
+		err = a.node.BackupFor(c.r.Context(), c.Caller, q.From, d)
+	}
 	if err != nil && d.begun {
 		a.log.Warn("a backup is not complete", "error", err)
 		panic(http.ErrAbortHandler) // there is no other way to say so

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"time"
@@ -28,7 +29,7 @@ left to approve it. But a rejection by the proposer withdraws it.
 
 A passkey's approval stops counting if the passkey or its account is suspended while the proposal is open.`, (*API).decideProposal),
 	newOperation("PUT /v1/operators", operator, "put-operators", "Propose to change the operators or the number of approvals", `
-It cancels all other open proposals.`, (*API).putOperators).withStatusCreated(),
+It cancels all other open proposals. As many of the operators who stay must sign as an approval will need.`, (*API).putOperators).withStatusCreated(),
 }
 
 // proposalLife is how long operators have to decide.
@@ -43,7 +44,43 @@ func (a *API) proposeToOperators(ctx context.Context, c *call, act machine.Comma
 	if len(roster.Operators) == 0 {
 		return a.commitWithoutApproval(ctx, c, act)
 	}
+	if err := a.checkActHasEffect(ctx, &act); err != nil {
+		return nil, err
+	}
 	return a.openProposal(ctx, c, machine.Propose{By: path.Base(c.Identity), Act: act})
+}
+
+// checkActHasEffect refuses an act that names nothing, or would change nothing.
+func (a *API) checkActHasEffect(ctx context.Context, act *machine.Command) error {
+	if err := a.node.Sync(ctx); err != nil {
+		return err
+	}
+	effect, err := node.View(a.node, func(s machine.State) (machine.ActEffect, error) { return s.TryAct(act, a.node.Time()) })
+
+	switch {
+	case err != nil:
+		return err
+	case effect == machine.ActNamesNothing:
+		return detailedError{node.ErrNotFound, "nothing was proposed. " + describeMissingTarget(act)}
+	case effect == machine.ActChangesNothing:
+		return errNoChange
+	}
+	return nil
+}
+
+// describeMissingTarget says what an act hasn't found, and which command lists such things.
+func describeMissingTarget(act *machine.Command) string {
+	switch {
+	case act.Retire != nil:
+		return "The cluster has no such node; see `strongroom cluster status`"
+	case act.SuspendClient != nil:
+		return "The cluster has no such client; see `strongroom client list`"
+	case act.SuspendTenant != nil:
+		return "The cluster has no such tenant; see `strongroom tenant list`"
+	case act.SetWebhook != nil:
+		return "The tenant has no such webhook; see `strongroom tenant get`"
+	}
+	return "The cluster doesn't have what the request names"
 }
 
 // openProposal opens a proposal in the name of an operator, an officer or a help desk. q has the proposer, the act
@@ -100,6 +137,7 @@ func (a *API) operatorRoster() (machine.Roster, error) {
 type visibleProposal struct {
 	machine.Proposal
 	deciders machine.Roster
+	awaited  []string // see wire.Proposal.Awaits
 }
 
 // proposalVisibleTo returns a proposal with those who decide it, or ErrNotFound if the caller may not see it. Proposals
@@ -123,7 +161,14 @@ func proposalVisibleTo(s machine.State, c *call, p machine.Proposal) (x visibleP
 	if err = errors.Join(err, errDeciders); err == nil && p.Outcome == "" && p.Roster == deciders.Number {
 		p.Yes, err = s.StandingApprovals(&p, &deciders)
 	}
-	return visibleProposal{p, deciders}, err
+	x = visibleProposal{Proposal: p, deciders: deciders}
+	if err != nil || p.Outcome != "" || p.Roster != deciders.Number {
+		return x, err
+	}
+
+	missing, awaited, err := s.MissingKeyProofs(&p)
+	x.Needed, x.awaited = max(p.Needed, len(p.Yes)+missing), awaited
+	return x, err
 }
 
 // findProposal returns the up-to-date proposal with this id, or ErrNotFound if there is none that the caller may see.
@@ -142,13 +187,13 @@ func (a *API) findProposal(ctx context.Context, c *call, id string) (visibleProp
 
 func (a *API) readWireProposal(ctx context.Context, c *call, id string) (*wire.Proposal, error) {
 	p, err := a.findProposal(ctx, c, id)
-	return a.wireProposal(&p.Proposal, &p.deciders), err
+	return a.wireProposal(&p), err
 }
 
-func (a *API) wireProposal(p *machine.Proposal, r *machine.Roster) *wire.Proposal {
+func (a *API) wireProposal(p *visibleProposal) *wire.Proposal {
 	w := &wire.Proposal{
 		ID: p.ID, Text: p.Text, RejectionText: p.RejectionText(), ProposedBy: p.By, OpenedAt: node.Moment(p.Opened),
-		ExpiresAt: node.Moment(p.Expiry()), Needed: p.Needed, ApprovedBy: p.Yes, RejectedBy: p.No,
+		ExpiresAt: node.Moment(p.Expiry()), Needed: p.Needed, ApprovedBy: p.Yes, RejectedBy: p.No, Awaits: p.awaited,
 		RequestedBy: p.RequestedBy, Resets: wireResets(p.Act.ResetAccounts),
 	}
 	for _, name := range p.Yes {
@@ -170,7 +215,7 @@ func (a *API) wireProposal(p *machine.Proposal, r *machine.Roster) *wire.Proposa
 		w.State = p.Outcome
 	case p.Outcome != "":
 		w.State, w.Outcome = "failed", p.Outcome
-	case !p.Open(a.node.Time()) || p.Roster != r.Number:
+	case !p.Open(a.node.Time()) || p.Roster != p.deciders.Number:
 		w.State = "expired"
 	default:
 		w.State = "open"
@@ -194,7 +239,7 @@ func (a *API) getProposals(ctx context.Context, c *call, _ *none) (*wire.Proposa
 			if err != nil {
 				return nil, err
 			}
-			shown := a.wireProposal(&p.Proposal, &p.deciders)
+			shown := a.wireProposal(&p)
 			shown.BootProof, shown.Signatures = nil, nil // for whoever reads the one
 			w.Proposals = append(w.Proposals, *shown)
 		}
@@ -299,6 +344,17 @@ func (a *API) putOperators(ctx context.Context, c *call, r *wire.Roster) (*wire.
 	roster, err := Roster(r)
 	if err != nil {
 		return nil, err
+	}
+	present, err := a.operatorRoster()
+	if err != nil {
+		return nil, err
+	}
+
+	// New keys can't sign yet, so nothing shows that they work. Only a lab's single operator has to rely on them.
+	if kept := present.ListKept(roster); present.Approvals > 1 && len(kept) < roster.Approvals {
+		return nil, invalidField("operators", fmt.Sprintf("must keep at least %d of the present keys, because an approval "+
+			"needs that many, and new ones may not work. Add or replace operators first, and make the rest of the change "+
+			"with their signatures", roster.Approvals))
 	}
 	return a.proposeToOperators(ctx, c, machine.Command{SetRoster: machine.NewSetRoster(roster)})
 }

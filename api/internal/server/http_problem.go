@@ -25,6 +25,7 @@ var (
 	errMalformed     = errors.New("the body is not a JSON object of the expected shape")
 	errBodyTimeout   = errors.New("the body did not arrive in time")
 	errSealed        = errors.New("seeds or keys are still sealed under this version of the wrapping key")
+	errNoChange      = errors.New("the proposal would change nothing")
 	errOverloaded    = errors.New("too many requests are under way on this node")
 	errTooOften      = errors.New("an auditor has reached the hourly limit of requests that write log entries")
 	errBackups       = errors.New("this node is already making the maximum number of backups")
@@ -62,6 +63,7 @@ var problems = []problemKind{
 	{err: node.ErrNeverSigned, name: "not-found", status: 404, title: "There is no such thing", detail: true},
 	{err: node.ErrPruned, name: "pruned", status: 410, title: "This part of the log was pruned: read it from an archive"},
 	{err: node.ErrExists, name: "exists", status: 409, title: "It exists already"},
+	{err: errNoChange, name: "no-change", status: 409, title: "It is like that already, so nothing was proposed"},
 	{err: node.ErrTooMany, name: "limit", status: 409, title: "A limit is reached"},
 	{err: node.ErrPolicy, name: "policy", status: 403, title: "A policy forbids it"},
 	{err: node.ErrConflict, name: "idempotency-key-reused", status: 422, title: "This Idempotency-Key was used for another request"},

@@ -97,7 +97,7 @@ func noteBackupCheck(t *term.Terminal, dataDir string, a backup.About) {
 func newVerifyBackupCommand(t *term.Terminal) *cobra.Command {
 	var files []string
 	c := withNodeConfig(t, &cobra.Command{
-		Use:   "verify FILE...",
+		Use:   "verify [FILE...]",
 		Short: "Check a backup on a node, or prove with the safe that it can be restored",
 		Long: `Reads the whole backup, and writes nothing of its content to the disk.
 If the backup was made with --after, name the earlier ones too. For scheduled backups, name the folder or
@@ -105,12 +105,14 @@ s3://BUCKET/PREFIX. Then the command checks the newest one.
 
 With --safe, this is the recovery drill. Run it on your key ceremony machine. It asks for the safe's secrets, decrypts the backup
 in the safe, unwraps seeds there, and says who would have to sign a restore. It starts no cluster. If your cluster answers, the
-result goes into its log, and strongroom cluster status shows it.
+result goes into its log, and strongroom cluster status shows it. Without a FILE, a node makes a backup now, and sends it from
+the backup place. If the nodes make scheduled backups, only a drill of those proves the recovery.
 
 Without --safe, run it on a node of the cluster: strongroom serve can keep running. The node logs the check.
 Then the command rejects a state that this node hasn't signed. Run it on a different node from the one that made the backup: an attacker with
 root there can forge a backup. Write down the SHA-256 of the state. Before a restore, operators compare it with the text that they sign.`,
-		Example: `  strongroom backup verify monday.backup --safe /media/stick/safe
+		Example: `  strongroom backup verify --safe /media/stick/safe
+  strongroom backup verify monday.backup --safe /media/stick/safe
   strongroom backup verify monday.backup tuesday.backup --config n1.toml
   strongroom backup verify s3://backups/main --config n1.toml`,
 		PreRun: func(_ *cobra.Command, args []string) { files = args },

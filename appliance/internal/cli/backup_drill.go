@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -34,6 +35,9 @@ func (o *connection) addDrill(c *cobra.Command) *cobra.Command {
 	s, bucket := &safe.Safe{Terminal: o.Terminal}, config.Defaults().Backup
 	verifyOnNode := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if !c.Flags().Changed("safe") && len(args) == 0 {
+			return usageError(c, errors.New("name the backup, or give --safe"))
+		}
 		if !c.Flags().Changed("safe") {
 			return verifyOnNode(c, args)
 		}
@@ -57,7 +61,8 @@ var errForeignBackup = errors.New("the safe can restore this backup, but it has 
 	"lacks. The nodes' disks were rolled back, or a rival copy of the cluster made it. " +
 	`Keep the file, and see "After a snapshot rollback" in backup.md`)
 
-// runDrill opens the safe, rehearses a restore, and tells the cluster if that answers.
+// runDrill opens the safe, rehearses a restore, and tells the cluster if that answers. If no backup is named, a
+// node makes one, and sends it from the backup place.
 func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.Backup, named []string) (*drillSummary, error) {
 	var seen *wire.Cluster
 	cluster, _, unreached := o.connect()
@@ -68,8 +73,24 @@ func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.
 		}
 	}
 
-	o.Say("a drill uses the safe's secrets, so it needs a ceremony's clean machine and custodians")
 	drill := &safe.Drill{}
+	if len(named) == 0 {
+		if unreached != nil {
+			return nil, fmt.Errorf("name a backup, because no node can send one: %w", unreached)
+		}
+		dir, err := os.MkdirTemp("", "strongroom-drill-")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(dir)
+
+		if drill.Fetched, err = o.fetchScheduledBackup(ctx, cluster, seen, dir); err != nil {
+			return nil, err
+		}
+		named = []string{dir}
+	}
+
+	o.Say("a drill uses the safe's secrets, so it needs a ceremony's clean machine and custodians")
 	failure := s.RunDrill(ctx, drill, bucket, named)
 	if ctx.Err() != nil || errors.Is(failure, context.Canceled) {
 		return nil, cmp.Or(ctx.Err(), failure)
@@ -99,10 +120,37 @@ func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.
 		drill.SeedsTried, drill.Seeds)
 	o.Say("a restore needs signatures: %s", drill.Signers)
 	o.Say("not checked: that these operators still have their keys, the modules of new nodes, and any other safe")
+	if drill.Fetched != nil {
+		o.Say("not checked: that you can read the backup place without a node. To try that, name it in a drill")
+	}
 	if unreached == nil {
 		o.sayRecovery(fetchRecovery(ctx, cluster))
 	}
 	return summarizeDrill(drill, unreached == nil), nil
+}
+
+// fetchScheduledBackup has a node make a backup, and saves it in a folder with the earlier files that it follows.
+func (o *connection) fetchScheduledBackup(
+	ctx context.Context, cluster *client.Client, seen *wire.Cluster, dir string,
+) (*backups.Origin, error) {
+	if seen.FeatureLevel < machine.LevelDrillSources {
+		return nil, errors.New("name a backup: nodes send one from the backup place only once all are upgraded")
+	}
+
+	o.Say("a node makes a backup, and sends it from the backup place")
+	origin, err := backups.Fetch(ctx, cluster, dir)
+	if err != nil {
+		return nil, fmt.Errorf("fetching the scheduled backup: %w", err)
+	}
+	return &origin, nil
+}
+
+// canDrillBackupPlace reports whether a node can send a scheduled backup that proves the recovery.
+func canDrillBackupPlace(seen *wire.Cluster) bool {
+	if seen.FeatureLevel < machine.LevelDrillSources || seen.Settings == nil {
+		return false
+	}
+	return seen.Settings.BackupPlace != nil && seen.Settings.BackupPlace.OffNodes
 }
 
 func summarizeDrill(d *safe.Drill, isLogged bool) *drillSummary {
@@ -127,6 +175,11 @@ func (o *connection) offerDrill(ctx context.Context, s *safe.Safe, cluster *clie
 	isRotating := seen.WrappingKey.Next != 0
 	if seen.Recovery.Verdict == wire.VerdictProved || isRotating || !o.askToGoOn("Make a backup, and run the drill now") {
 		return nil
+	}
+
+	if canDrillBackupPlace(seen) {
+		_, err = o.runDrill(ctx, s, &config.Backup{}, nil)
+		return err
 	}
 
 	path, err := o.askForPath("New file for the backup, apart from the safe")

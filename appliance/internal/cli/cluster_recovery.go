@@ -51,6 +51,10 @@ func mergeVerdicts(nodes []nodeStatus) wire.DisasterRecovery {
 	if len(withSchedule) > 0 { // the others can't see those backups
 		answers = withSchedule
 	}
+	isOtherPlace := func(r *wire.DisasterRecovery) bool { return r.LastDrill != nil && r.LastDrill.ReadOtherPlace }
+	if ofDrilledPlace := slices.DeleteFunc(slices.Clone(answers), isOtherPlace); len(ofDrilledPlace) > 0 {
+		answers = ofDrilledPlace // nodes can have different places, and one is enough
+	}
 
 	merged := *slices.MaxFunc(answers, func(a, b *wire.DisasterRecovery) int {
 		return timeOfBackup(a).Compare(timeOfBackup(b))

@@ -87,13 +87,7 @@ func (s *clusterStatus) checkStrictly() error {
 // listRemainingSteps returns the problems of a new cluster as numbered steps, each with its fix.
 func (s *clusterStatus) listRemainingSteps() (steps []string) {
 	for i, t := range abridgeTroubles(mergeAcrossNodes(s.listStrictProblems())) {
-		fix := t.Fix
-		if t.Cause == causeRecovery {
-			fix = "First connect an application with `strongroom client code`, and enrol a user: " +
-				"the drill needs a seed to test.\n     " +
-				"Then run `strongroom backup make FILE`, and `strongroom backup verify --safe FOLDER FILE`."
-		}
-		steps = append(steps, strings.TrimSpace(fmt.Sprintf("%d. %s.\n     %s", i+1, t.Text, fix)))
+		steps = append(steps, strings.TrimSpace(fmt.Sprintf("%d. %s.\n     %s", i+1, t.Text, t.Fix)))
 	}
 	return steps
 }

@@ -263,24 +263,6 @@ func signsProposal(c *cobra.Command) bool {
 	return signature == "" && !slices.Contains([]string{"show", "reject"}, c.Name())
 }
 
-// describeMissingTarget names what a failed proposal hasn't found, and the command that lists such things.
-func describeMissingTarget(p *wire.Proposal) string {
-	for _, thing := range []struct{ line, kind, list string }{
-		{"client", "client", "client list"},
-		{"node", "node", "cluster status"},
-		{"tree", "tree", "log get"},
-		{"wrapping key", "old wrapping key of", "cluster status"},
-		{"destination", "webhook of this tenant for the", "tenant get"},
-		{"tenant", "tenant", "tenant list"},
-	} {
-		if _, rest, found := strings.Cut(p.Text, "\n"+thing.line+": "); found && p.Outcome == "not-found" {
-			name, _, _ := strings.Cut(rest, "\n")
-			return fmt.Sprintf(". The cluster has no %s %s; see `strongroom %s`", thing.kind, name, thing.list)
-		}
-	}
-	return ""
-}
-
 // errorIfRefused returns an error with the exit code for refusals if a proposal has failed, or an outcome is negative.
 func errorIfRefused(answer any) error {
 	if p, is := answer.(*wire.Proposal); is && p.State == "failed" {
@@ -289,7 +271,7 @@ func errorIfRefused(answer any) error {
 				"because another one about the same thing was carried out (see `strongroom proposal list`), "+
 				"or a suspension that it lifts was repeated. If this one is still wanted, propose it again"))
 		}
-		return term.WithExit(term.ExitRefused, fmt.Errorf("it was approved, but could not be carried out: %s%s", p.Outcome, describeMissingTarget(p)))
+		return term.WithExit(term.ExitRefused, fmt.Errorf("it was approved, but could not be carried out: %s", p.Outcome))
 	}
 	a, ok := answer.(*wire.Answer)
 	if !ok || a.Outcome == wire.Accepted || a.Outcome == wire.Done || a.Outcome == wire.Sent {

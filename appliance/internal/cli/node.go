@@ -182,9 +182,6 @@ func (o *connection) checkMajorityAfterRemoval(ctx context.Context, removed stri
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.ID == removed }) {
-		o.Say("warning: `strongroom cluster status` shows no node %.200q. Check the id before you sign", removed)
-	}
 	left := 0
 	var down []string
 	for _, n := range s.Nodes {

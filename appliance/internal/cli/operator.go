@@ -26,13 +26,15 @@ import (
 )
 
 func newOperatorKeyCommand(o *connection) *cobra.Command {
-	var withoutPassphrase bool
+	var withoutPassphrase, isNew bool
 	c := &cobra.Command{
 		Use:   "key NAME",
 		Short: "Create your operator key, and print its code",
 		Long: `Generates an SSH key in ~/.config/strongroom/NAME, unless there is one. The code contains your name and the public key, and no
-secret. Give it to the operator who runs strongroom cluster create or operators change.`,
-		Example: "  strongroom operators key alice",
+secret. Give it to the operator who runs strongroom cluster create or operators change.
+
+If you have lost your key or its passphrase, add --new. The old files stay, with .former at the end of their names.`,
+		Example: "  strongroom operators key alice\n  strongroom operators key alice --new",
 		RunE: func(c *cobra.Command, args []string) error {
 			name := args[0]
 			if !node.ValidName(name) {
@@ -43,13 +45,21 @@ secret. Give it to the operator who runs strongroom cluster create or operators 
 				return err
 			}
 			profile := provision.Profile{Config: path, Credentials: cmp.Or(o.credentials, filepath.Join(filepath.Dir(path), name))}
-			key, err := loadOrMakePublicKey(o.Terminal, profile, withoutPassphrase)
+			var key ssh.PublicKey
+			if !isNew {
+				key, err = findPublicKey(o.Terminal, profile)
+			}
+			origin := "an existing key"
+			if err == nil && key == nil {
+				origin = "a new key"
+				key, err = makeOperatorKey(o.Terminal, profile, withoutPassphrase)
+			}
 			if err != nil {
 				return err
 			}
 			if (machine.Operator{Key: key.Marshal()}).PublicKey() == "" {
 				return fmt.Errorf("the key in %s has the type %s, and nodes accept only Ed25519 and ECDSA P-256. "+
-					"To get a new key, move this one away, and run the command again", profile.Credentials, key.Type())
+					"To get a new key, add --new", profile.Credentials, key.Type())
 			}
 
 			if err := profile.CreateConfig(); err != nil {
@@ -58,11 +68,12 @@ secret. Give it to the operator who runs strongroom cluster create or operators 
 			if file, err := o.readClientConfigFile(); err == nil && !isSameFolder(file.Credentials, profile.Credentials) {
 				o.Warn(fmt.Sprintf("%s names other credentials. To use this key, add --credentials %s to your next command", path, profile.Credentials))
 			}
-			o.Say("%s has the key %s, and this code:", name, ssh.FingerprintSHA256(key))
+			o.Say("%s has %s, %s, and this code:", name, origin, ssh.FingerprintSHA256(key))
 			return printCode(o.Terminal, pairing.OperatorCode{Name: name, Key: key.Marshal()}.Text())
 		},
 	}
 	c.Flags().BoolVar(&withoutPassphrase, "no-passphrase", false, "Store a new key without a passphrase")
+	c.Flags().BoolVar(&isNew, "new", false, "Generate a new key even if there is one")
 	return c
 }
 
@@ -72,17 +83,28 @@ func isSameFolder(a, b string) bool {
 	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }
 
-// loadOrMakePublicKey never replaces a key.
-func loadOrMakePublicKey(t *term.Terminal, profile provision.Profile, withoutPassphrase bool) (ssh.PublicKey, error) {
+// findPublicKey returns nil if the folder has no key. It refuses a public key whose private half is gone.
+func findPublicKey(t *term.Terminal, profile provision.Profile) (ssh.PublicKey, error) {
 	path := filepath.Join(profile.Credentials, operatorFile)
-	if public, err := readSSHPublicKey(path); public != nil || err != nil {
-		return public, err
-	}
-	if key, err := loadOperatorKey(t, profile.Credentials); err != nil {
+	public, err := readSSHPublicKey(path)
+	if err != nil {
 		return nil, err
-	} else if key != nil {
-		return key.PublicKey(), nil
 	}
+	if _, missing := os.Stat(path); public != nil && missing == nil {
+		return public, nil
+	}
+
+	key, err := loadOperatorKey(t, profile.Credentials)
+	if err != nil {
+		return nil, fmt.Errorf("%w. If the key or its passphrase is lost, add --new", err)
+	}
+	if key == nil {
+		return nil, nil
+	}
+	return key.PublicKey(), nil
+}
+
+func makeOperatorKey(t *term.Terminal, profile provision.Profile, withoutPassphrase bool) (ssh.PublicKey, error) {
 	var passphrase *hsm.Secret
 	if !withoutPassphrase {
 		var err error
@@ -94,7 +116,7 @@ func loadOrMakePublicKey(t *term.Terminal, profile provision.Profile, withoutPas
 	if err := profile.MakeKey(passphrase); err != nil {
 		return nil, fmt.Errorf("writing the operator's key: %w", err)
 	}
-	return readSSHPublicKey(path)
+	return readSSHPublicKey(filepath.Join(profile.Credentials, operatorFile))
 }
 
 // chooseClientConfigPath returns the client's configuration, also if it doesn't exist yet.

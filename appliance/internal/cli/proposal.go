@@ -189,10 +189,29 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 		o.Say("%d of %d %s have approved it. Others run `strongroom proposal approve %s`", len(signed.ApprovedBy),
 			signed.Needed, signerRole(p), p.ID)
 	}
+	if len(signed.Awaits) > 0 {
+		o.Say("only operators who stay can complete it, because that proves that their keys work: %s",
+			strings.Join(signed.Awaits, ", "))
+	}
 	return signed, nil
 }
 
 const operatorsHelp = "Operator's code, or NAME=FILE.pub with their SSH public key; can be repeated"
+
+// checkKeysAreNew refuses a key that its operator has already. Among other changes, nobody would notice that it stays.
+func checkKeysAreNew(named, present []wire.Operator) error {
+	for _, operator := range named {
+		parsed, err := machine.ParseOperator(operator.Name, operator.Key)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(present, wire.Operator{Name: operator.Name, Key: parsed.PublicKey()}) {
+			return fmt.Errorf("operator %s has the key %s already, so nothing was proposed. "+
+				"`strongroom operators key %[1]s --new` makes another one", operator.Name, parsed.Fingerprint())
+		}
+	}
+	return nil
+}
 
 func newOperatorsCommand(o *connection) *cobra.Command {
 	var operators, removed []string
@@ -200,7 +219,8 @@ func newOperatorsCommand(o *connection) *cobra.Command {
 	change := &cobra.Command{
 		Use:   "change",
 		Short: "Propose to change the operators, their keys, or the number of approvals",
-		Long: `Operators that you don't name are unchanged. A lost key is replaced by the others: name its owner with a new one. All
+		Long: `Operators that you don't name are unchanged. A lost key is replaced by the others: name its owner with a new one. As
+many of the operators who stay must sign as an approval will need, which proves that their keys work. All
 other open proposals are cancelled. Afterwards, hold a ceremony and make a backup: until then, the former operators can sign a restore.`,
 		Example: `  strongroom operators change --operator carol=new-carol.pub
   strongroom operators change --remove bob --operator dora=dora.pub --approvals 3`,
@@ -217,6 +237,9 @@ other open proposals are cancelled. Afterwards, hold a ceremony and make a backu
 				if !slices.ContainsFunc(cluster.Operators, func(o wire.Operator) bool { return o.Name == name }) {
 					return nil, fmt.Errorf("--remove %s: there is no such operator; see `strongroom operators list`", name)
 				}
+			}
+			if err := checkKeysAreNew(named.Operators, cluster.Operators); err != nil {
+				return nil, err
 			}
 			next := wire.Roster{Approvals: cluster.Approvals}
 			if approvals > 0 || next.Approvals == 0 {

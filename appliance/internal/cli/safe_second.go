@@ -10,6 +10,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/setup"
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/safe"
 )
@@ -33,9 +34,8 @@ func copySafe(ctx context.Context, s, second *safe.Safe, newSafe setup.NewSafe) 
 		return err
 	}
 
-	if err := second.CheckApprovalKey(); err != nil {
-		s.Warn(fmt.Sprintf("the second safe restores nothing without its approval key: %v. Copy %s there, and run "+
-			"this command again", err, s.PrivateApprovalKeyPath()))
+	if s.Info().Kind != config.TPM {
+		s.Say("not checked: the PIN of the second safe's security officer. A drill with that safe tries it")
 	}
 	s.Say("not checked: that the second safe restores a backup. `strongroom backup verify --safe` tries that")
 	return nil

@@ -93,6 +93,9 @@ func (s *server) createTenant(ctx context.Context) error {
 
 func (s *server) setPolicy(ctx context.Context, policy wire.Policy) error {
 	proposal, err := s.operator.PutPolicy(ctx, tenant, policy)
+	if wire.ProblemName(err) == "no-change" {
+		return nil
+	}
 	if err == nil {
 		err = s.approveProposal(ctx, proposal)
 	}

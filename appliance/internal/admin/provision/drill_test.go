@@ -133,7 +133,7 @@ func TestTerminalLeadsFromTheCreationToAProof(t *testing.T) {
 
 	answers := map[string]string{
 		"Kind of safe": "software", "New passphrase": passphrase, "The same again": passphrase, "Do you sign": "yes",
-		"PIN of the safe": passphrase, "Make a second safe": "yes", "New folder": "~/second",
+		"Passphrase of the safe": passphrase, "Make a second safe": "yes", "New folder": "~/second",
 		"Make a backup": "yes", "New file": "monday.backup", "State key, as": "a slip of the pen",
 	}
 	startInTerminal := func(args ...string) *rig.Terminal {

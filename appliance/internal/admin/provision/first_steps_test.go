@@ -29,9 +29,9 @@ func TestCreationListsWhatTheStrictStatusWants(t *testing.T) {
 			t.Errorf("the list and the status must both say %q. The status:\n%s", problem, status.said())
 		}
 	}
-	ending := regexp.MustCompile(`enrol a user.*\n.*backup verify --safe.*\n.*needs the safe.*away afterwards\n$`)
+	ending := regexp.MustCompile(`backup verify --safe.*\n.*needs the safe.*away afterwards\n$`)
 	if !ending.MatchString(list) {
-		t.Error("the list doesn't end with the enrolment, the drill and the safe")
+		t.Error("the list doesn't end with the drill and the safe")
 	}
 }
 

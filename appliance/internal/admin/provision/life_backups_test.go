@@ -59,8 +59,6 @@ func (p *production) checkVerdict(s productionStatus) {
 		p.t.Error("the recovery is proved, but every backup is deleted")
 	case age > drillLifetime:
 		p.t.Errorf("the recovery is proved, but the last drill is %d days old", age/oneDay)
-	case len(p.users) > 0 && !p.hasTriedSeeds:
-		p.t.Error("the recovery is proved, but the last drill has tried no seed")
 	}
 }
 
@@ -73,7 +71,6 @@ func (p *production) drillFolder(before productionStatus) {
 	}
 
 	p.drilledAt = time.Now().Round(0) // without the monotonic clock, which ignores the steps
-	p.hasTriedSeeds = len(p.savedUsers) > 0
 }
 
 func (p *production) checkVerdictAndDrill() {

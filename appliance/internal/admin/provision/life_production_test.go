@@ -25,7 +25,7 @@ const oneDay = 24 * time.Hour
 //
 //   - A practice restore or an abandoned one never stops production, and production reports it.
 //   - Old nodes stop after a real restore, even if they have served as a majority first.
-//   - The verdict is "proved" only with a recent drill that has tried seeds, and with backups that exist and restore.
+//   - The verdict is "proved" only with a recent drill, and with backups that exist and restore.
 //   - It isn't "proved" if the nodes have stopped writing to a bucket since the last drill.
 //   - A rollback of disks is a critical problem, and costs no backup file.
 //   - After each mishap, the team gets "proved" back.
@@ -67,8 +67,7 @@ type production struct {
 	users      []string
 	savedUsers []string // those that the newest backup is sure to have
 
-	drilledAt     time.Time
-	hasTriedSeeds bool // in that drill
+	drilledAt time.Time
 
 	strays []*strayNode
 }

@@ -3,6 +3,7 @@
 package provision_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,4 +55,35 @@ func TestUnusedKeyWarnsUntilItsOwnerRunsAnyCommand(t *testing.T) {
 			t.Errorf("carol's own status warns of her key:\n%s", said)
 		}
 	})
+}
+
+func TestForgottenPassphraseCantCostTheQuorumOfOperators(t *testing.T) {
+	t.Parallel()
+	x := newTeam(t, tokens)
+	x.buyServers("n1")
+	x.pairServers()
+	x.createCluster()
+	x.connect(x.carol)
+	change := func(args ...string) *process {
+		return x.alice.run("", append([]string{"operators", "change", "--yes"}, args...)...)
+	}
+	findCode := regexp.MustCompile(`sroperator1-\w+`).FindString
+
+	// Bob has lost his private key.
+	wantMatch(t, x.bob.run("", "operators", "key", "bob").succeeds(), "bob has an existing key")
+	rig.Shell(t, x.bob.home, "rm .config/strongroom/bob/operator")
+	x.bob.run("", "operators", "key", "bob").fails("lost, add --new")
+	change("--remove", "carol", "--operator", x.bob.code).fails("has the key .* already, so nothing was proposed")
+	change("--approvals", "2").fails("like that already, so nothing was proposed")
+
+	// The leaver's signature would leave one working key of two.
+	id := regexp.MustCompile(`proposal approve (\w+)`).FindStringSubmatch(change("--remove", "carol").succeeds())[1]
+	wantMatch(t, x.carol.run("", "proposal", "approve", "--yes", id).succeeds(), "(?s)2 of 3 .*who stay .*: bob\n.*state +open")
+
+	said := x.bob.run("", "operators", "key", "bob", "--new", "--no-passphrase").succeeds()
+	wantMatch(t, said, "bob has a new key")
+	change("--remove", "carol", "--operator", findCode(said)).fails("must keep at least 2 of the present keys")
+	x.approve(x.carol, "operators", "change", "--operator", findCode(said))
+	x.approve(x.bob, "operators", "change", "--remove", "carol")
+	wantMatch(t, x.awaitVoters(1), `operators +alice, bob\n`)
 }

@@ -34,7 +34,7 @@ type Profile struct {
 // KeyFile is an operator's SSH key in the folder of their credentials; with .pub, only its public half.
 const KeyFile = "operator"
 
-// MakeKey writes a new SSH key. Without a passphrase, it is in clear.
+// MakeKey writes a new SSH key, and keeps a copy of an old one. Without a passphrase, it is in clear.
 func (p Profile) MakeKey(passphrase *hsm.Secret) error {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -57,10 +57,28 @@ func (p Profile) MakeKey(passphrase *hsm.Secret) error {
 	if err := os.MkdirAll(p.Credentials, 0o700); err != nil {
 		return err
 	}
+	if err := copyFormerKey(path); err != nil {
+		return err
+	}
 	if err := durable.WriteFile(path, pem.EncodeToMemory(private), 0o600); err != nil {
 		return err
 	}
 	return durable.WriteFile(path+".pub", ssh.MarshalAuthorizedKey(public), 0o644)
+}
+
+// copyFormerKey keeps both halves of a key that is about to be replaced. It may still have to sign for its successor.
+func copyFormerKey(path string) error {
+	contents := map[string][]byte{}
+	for _, half := range []string{path, path + ".pub"} {
+		content, err := textfile.Read(half, textfile.Small)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		contents[half] = content
+	}
+
+	_, err := writeCopies(contents)
+	return err
 }
 
 // CreateConfig writes a client.toml that names only the credentials, unless there is one.

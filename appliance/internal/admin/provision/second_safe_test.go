@@ -98,3 +98,17 @@ func TestSecondSafeWithARetiredKeyIsARiskUntilItsCeremony(t *testing.T) {
 		t.Errorf("after its ceremony:\n%s", status)
 	}
 }
+
+func TestSecondSafeGetsTheNewPassphrase(t *testing.T) {
+	t.Parallel()
+	l := beginLife(newTeam(t, tpmSafe), 0)
+	second, backup := l.makeSecondSafe(), l.makeBackup().file
+
+	const next = "green-heron-compass-12"
+	rig.Shell(t, l.alice.home, "ssh-keygen -q -p -a 1 -f safe/approval -P "+passphrase+" -N "+next)
+	l.alice.run(next+"\n", "key", "copy", "--safe", "safe", "--to", second.folder).succeeds()
+
+	l.runWith(second, "backup", "verify", backup).fails("isn't the passphrase")
+	second.answers = next + "\n"
+	l.runWith(second, "backup", "verify", backup).succeeds()
+}

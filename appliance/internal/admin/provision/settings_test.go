@@ -99,7 +99,7 @@ func TestProofEndsWhenTheLastNodeWithABucketIsRemoved(t *testing.T) {
 	x.pairServers()
 	x.createCluster()
 	x.awaitStatusText(`recovery: if all nodes were lost now, the changes since`)
-	x.backUpAndDrill("monday.backup")
+	x.alice.run(x.safeAnswers(), "backup", "verify", "--safe", "safe", "--nodes", withBucket.api).succeeds()
 	x.awaitStatusText("recovery: proved")
 
 	withBucket.halt()
@@ -108,6 +108,32 @@ func TestProofEndsWhenTheLastNodeWithABucketIsRemoved(t *testing.T) {
 	x.approve(x.bob, "node", "remove", withBucket.id)
 	x.awaitStatusText("recovery: not proved, because a node wrote its backups off the nodes at the last drill")
 
-	x.backUpAndDrill("tuesday.backup")
+	rig.Shell(t, x.alice.home, "mkdir copy; cp "+x.servers[0].home+"/*.backup copy")
+	x.alice.run(x.safeAnswers(), "backup", "verify", "copy", "--safe", "safe").succeeds()
 	x.awaitStatusText("recovery: proved")
+}
+
+func TestRecoveryIsProvedOnlyByTheBackupPlace(t *testing.T) {
+	t.Parallel()
+	x := newTeam(t, tokens)
+	x.buyServers("n1")
+	n1 := x.servers[0]
+	n1.writeConfig(n1.backUpToOwnDisk())
+	x.pairServers()
+	x.createCluster()
+	drillBackupPlace := func() { x.alice.run(x.safeAnswers(), "backup", "verify", "--safe", "safe").succeeds() }
+
+	x.backUpAndDrill("monday.backup")
+	x.wantVerdict("not proved", "made by hand")
+	drillBackupPlace()
+	x.wantVerdict("not proved", "is on a node")
+
+	n1.halt()
+	n1.writeConfig(startBucket(t))
+	powerOn(n1)
+	x.awaitStatusText("recovery: not proved.*reads the backup place")
+	drillBackupPlace()
+	x.wantVerdict("proved", "")
+	x.backUpAndDrill("tuesday.backup")
+	x.wantVerdict("proved", "")
 }

@@ -307,6 +307,8 @@ func (s *installer) createOrJoinCluster(cfg *config.Config) error {
 
 // startServices starts the services, also at each boot, and waits until the node verifies codes.
 func (s *installer) startServices() error {
+	// An earlier failure must not count for this start. A service that isn't loaded has none.
+	_ = exec.CommandContext(s.ctx, "systemctl", "reset-failed", "strongroom", "strongroom-module").Run()
 	for _, command := range []string{"enable --quiet strongroom", "start --no-block strongroom-module strongroom"} {
 		if out, err := exec.CommandContext(s.ctx, "systemctl", strings.Fields(command)...).CombinedOutput(); err != nil {
 			return fmt.Errorf("systemctl %s: %w: %s", command, err, out)
@@ -324,12 +326,21 @@ func (s *installer) startServices() error {
 		case nodes[0].Ready:
 			s.Say("node %s is ready", nodes[0].Node)
 			return nil
+		case hasServiceGivenUp(ctx):
+			return errors.New("the services can't start with this machine's configuration and module. " +
+				"`journalctl -u strongroom -u strongroom-module` says why. " +
+				`After a new mainboard or TPM, see "Replace a node" in nodes.md`)
 		case ctx.Err() != nil:
 			return fmt.Errorf("the node isn't ready yet (%s). `journalctl -u strongroom -u strongroom-module` says why. A node "+
 				"that joins must be reached by the others on port 7301. If you gave a host name, they must be able to resolve it", problem)
 		}
 		problem = nodes[0].Problem
 	}
+}
+
+// hasServiceGivenUp reports whether the node or its module has failed, and systemd won't start it again.
+func hasServiceGivenUp(ctx context.Context) bool {
+	return exec.CommandContext(ctx, "systemctl", "is-failed", "--quiet", "strongroom", "strongroom-module").Run() == nil
 }
 
 // runSubcommand runs another command of this program. It needs a process of its own: a PKCS#11 library reads its settings only once.

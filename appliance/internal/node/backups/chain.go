@@ -23,6 +23,7 @@ import (
 	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/engine"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
 
@@ -31,6 +32,8 @@ type Chain struct {
 	in    store
 	Paths []string
 	about []backup.About
+
+	Origin Origin
 
 	// PassedOver says that the folder or bucket has a newer file, which is damaged.
 	PassedOver error
@@ -161,8 +164,12 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	}
 
 	chain, err := readChain(ctx, in, names)
-	if err != nil || isChosen {
-		return chain, err
+	if err != nil {
+		return nil, err
+	}
+	chain.Origin.Bucket = node.NameBucket(named[0])
+	if isChosen {
+		return chain, nil
 	}
 
 	chain.OtherHistory = checkOneHistory(chain, all)

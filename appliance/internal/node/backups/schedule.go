@@ -40,15 +40,20 @@ type Schedule struct {
 
 	newest backup.About // of known, if it can be restored
 	pace   revocationPace
+
+	requests chan chan<- error // for a backup now; each gets its result
+	request  chan<- error      // the one that is being served, or nil
 }
 
 // NewSchedule tells the node that it has a schedule. Call it before the node answers for its status.
 func NewSchedule(c config.Backup, n *node.Node, log hclog.Logger) *Schedule {
 	n.LastBackup.Store(&node.LastBackup{Unknown: true})
 	s := &Schedule{Backup: c, Node: n, Log: log, verified: map[string]fileStamp{}, pace: revocationPace{every: c.Every}}
+	s.requests = make(chan chan<- error)
 	if !strings.HasPrefix(c.To, s3Scheme) {
 		s.folder = newFolder(c.To)
 	}
+	n.Schedule.Store(new(node.ScheduledBackups(s)))
 	return s
 }
 
@@ -89,7 +94,8 @@ func (s *Schedule) Run(ctx context.Context) {
 		usable := s.Node.Usable() == nil
 		hasChanged := !hasSameBasis(served, present) || hasOtherVoters(served, present)
 		isRevoked := err == nil && usable && s.isDueForRevocation(present)
-		if err == nil && (time.Now().After(next) || (usable && hasChanged) || isRevoked || s.haveFilesChanged(ctx)) {
+		isDue := time.Now().After(next) || (usable && hasChanged) || isRevoked || s.request != nil
+		if err == nil && (isDue || s.haveFilesChanged(ctx)) {
 			if served = present; !usable {
 				served = backup.About{}
 			}
@@ -114,10 +120,29 @@ func (s *Schedule) Run(ctx context.Context) {
 			}
 			next = time.Now().Add(pause + rand.N(pause))
 		}
+		if catchUps == 0 || catchUps >= maxCatchUps {
+			s.answerRequest(cmp.Or(err, errNotUsable))
+		}
+
+		requests := s.requests
+		if s.request != nil {
+			requests = nil
+		}
 		select {
 		case <-tick:
+		case s.request = <-requests:
 		case <-ctx.Done():
 		}
+	}
+}
+
+var errNotUsable = errors.New("the node isn't ready")
+
+// answerRequest ends the request for a backup, if there is one.
+func (s *Schedule) answerRequest(result error) {
+	if s.request != nil {
+		s.request <- result
+		s.request = nil
 	}
 }
 
@@ -194,7 +219,7 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	}
 	newest, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every))
 	s.newest = newest
-	if !due && damage == nil && !s.mustSupersedeForeign(newest) && !s.isDueForRevocation(present) {
+	if !due && s.request == nil && damage == nil && !s.mustSupersedeForeign(newest) && !s.isDueForRevocation(present) {
 		return trouble
 	}
 	from := nextLogStart(s.known, present, s.Keep)
@@ -216,7 +241,11 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	s.names[made.name], s.hasSupersededForeign = true, len(s.foreign) > 0
 	// After the clock was set back, it may have replaced one of the same name.
 	s.known = append(slices.DeleteFunc(s.known, func(b storedBackup) bool { return b.name == made.name }), made)
-	return errors.Join(s.deleteExpired(ctx, in), trouble)
+
+	err = errors.Join(s.deleteExpired(ctx, in), trouble)
+	s.publishStatus(ctx, present, err)
+	s.answerRequest(nil)
+	return err
 }
 
 // deleteExpired deletes the backups that aren't kept. One that the bucket has locked is tried again after the next

@@ -8,6 +8,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/boot"
 )
 
 // Service is the process that holds the PIN. Its fields are the flags of strongroom-module and `strongroom module run`.
@@ -37,7 +38,8 @@ func (s Service) Run(ctx context.Context, stderr io.Writer) error {
 	}
 
 	err = listen(ctx, cfg, log)
-	if errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) {
+	isSealClosed := errors.Is(err, boot.ErrOther) || errors.Is(err, boot.ErrOtherTPM) // no restart opens it
+	if errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) || isSealClosed {
 		return exit.With(exit.Config, errors.New(exit.Explain(err, exit.Advice(err))))
 	}
 	return err

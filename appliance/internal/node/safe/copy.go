@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/exit"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -56,7 +57,34 @@ func (s *Safe) copyKeysTo(ctx context.Context, second *Safe, beforeGiving func()
 	if err := errors.Join(give(), stdin.Close(), exit.FromChild(c.Wait())); err != nil {
 		return fmt.Errorf("copying the wrapping keys: %w", err)
 	}
+	if err := s.copyApprovalKeyTo(second); err != nil {
+		return err
+	}
 	return s.copyRecoverySeedsTo(second)
+}
+
+// copyApprovalKeyTo gives a second TPM safe this safe's private approval key, and so its present passphrase. It then
+// opens the copy with the passphrase that was just typed.
+func (s *Safe) copyApprovalKeyTo(second *Safe) error {
+	if s.config.Module.Kind != config.TPM {
+		return nil
+	}
+	ours, errOurs := s.config.ApprovalKey()
+	theirs, errTheirs := second.config.ApprovalKey()
+	if err := errors.Join(errOurs, errTheirs); err != nil {
+		return err
+	}
+	if !ours.Equal(theirs) {
+		return fmt.Errorf("%s names another approval key than this safe's: make a second safe in a new folder", second.Path)
+	}
+
+	if err := copyFile(s.PrivateApprovalKeyPath(), second.PrivateApprovalKeyPath()); err != nil {
+		return fmt.Errorf("copying the approval key to the second safe: %w", err)
+	}
+	if _, err := second.config.Approver(s.pin); err != nil {
+		return fmt.Errorf("opening the second safe with this safe's passphrase: %w", err)
+	}
+	return nil
 }
 
 // TakeKeys is the process that copyKeysTo starts for the second safe.

@@ -27,6 +27,9 @@ type Drill struct {
 	Seeds, SeedsTried int64
 	Signers           *machine.Roster // who would have to sign the restore
 
+	// Fetched is where a node has read the files, if it has sent them. The caller sets it.
+	Fetched *backups.Origin
+
 	// IsInconclusive says that nothing was tried, because of a wrong path, say.
 	IsInconclusive bool
 
@@ -171,7 +174,11 @@ func (s *Safe) ReportDrill(ctx context.Context, cluster *client.Client, d *Drill
 func (d *Drill) newResult(ctx context.Context, seen *wire.Cluster, failure error) machine.Drill {
 	result := machine.Drill{Number: seen.Recovery.Drills + 1, Seeds: d.Seeds, SeedsTried: d.SeedsTried}
 	if d.Files != nil {
-		result.Backup = *node.NewBackupReceipt(d.Files.Newest(), d.Files.IsOnThisMachine(ctx) && IsOnAnyNode(ctx, seen.Nodes))
+		origin := d.findOrigin(ctx, seen)
+		result.Backup = *node.NewBackupReceipt(d.Files.Newest(), origin.IsOnNode)
+		if seen.FeatureLevel >= machine.LevelDrillSources {
+			result.Source = &machine.BackupSource{IsScheduled: d.Files.IsScheduled(), Bucket: origin.Bucket}
+		}
 	}
 	if d.basis != nil {
 		result.Backup.Basis = *d.basis
@@ -180,6 +187,16 @@ func (d *Drill) newResult(ctx context.Context, seen *wire.Cluster, failure error
 		result.Problem, result.IsSafesFault = describeForLog(failure), d.isSafesFault
 	}
 	return result
+}
+
+func (d *Drill) findOrigin(ctx context.Context, seen *wire.Cluster) backups.Origin {
+	if d.Fetched != nil {
+		return *d.Fetched
+	}
+
+	origin := d.Files.Origin
+	origin.IsOnNode = d.Files.IsOnThisMachine(ctx) && IsOnAnyNode(ctx, seen.Nodes)
+	return origin
 }
 
 func (s *Safe) signResult(ctx context.Context, cluster string, result *machine.Drill) (err error) {

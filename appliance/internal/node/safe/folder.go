@@ -104,7 +104,7 @@ func (s *Safe) provideApprovalKey(existing string) error {
 	if existing != "" {
 		return errors.Join(copyFile(existing+".pub", path+".pub"), copyFile(existing, path))
 	}
-	s.Say("choose a passphrase for the approval key. Restores and most ceremonies need it, and nobody can reset it")
+	s.Say("choose the passphrase of the safe. Restores and most ceremonies need it, and nobody can reset it")
 	var err error
 	if s.pin, err = s.NewPassphrase("New passphrase of the safe"); err != nil {
 		return err

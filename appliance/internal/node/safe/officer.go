@@ -72,10 +72,11 @@ func (s *Safe) askOfficerPIN() (err error) {
 	if s.pin != nil {
 		return nil
 	}
-	if s.config.Module.Kind == config.TPM && term.IsTerminal(s.In) {
-		s.Say("for a TPM, the security officer's PIN is the passphrase of the safe")
+	prompt := "PIN of the safe's security officer"
+	if s.config.Module.Kind == config.TPM {
+		prompt = "Passphrase of the safe"
 	}
-	s.pin, err = s.PIN("PIN of the safe's security officer")
+	s.pin, err = s.PIN(prompt)
 	return err
 }
 

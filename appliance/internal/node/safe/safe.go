@@ -90,7 +90,7 @@ func (s *Safe) loadConfig(ctx context.Context) (_ *config.Config, err error) {
 		return s.config, nil
 	}
 	if s.software == nil {
-		key, err := s.Secret("State key of the safe " + filepath.Base(filepath.Dir(s.config.Path())))
+		key, err := s.Secret("State key of the safe " + filepath.Dir(s.config.Path()))
 		if err != nil {
 			return nil, err
 		}
