@@ -56,6 +56,9 @@ func (a *API) Metrics() http.Handler { return a.handler.Metrics() }
 // Public returns the handler of the public listener, which serves the log's checkpoints and tiles.
 func (a *API) Public() http.Handler { return a.handler.Public() }
 
+// Local returns a handler for root on the node's machine, who may read the status without a certificate.
+func (a *API) Local() http.Handler { return a.handler.Local() }
+
 // Troubles lists what needs an operator, as this node sees it.
 func (a *API) Troubles(ctx context.Context) ([]wire.Trouble, error) { return a.handler.Troubles(ctx) }
 

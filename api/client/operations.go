@@ -559,6 +559,17 @@ func (c *Client) GetCluster(ctx context.Context) (*wire.Cluster, error) {
 	return ask[wire.Cluster](ctx, c, "GET", "/v1/cluster", nil)
 }
 
+// GetDiagnostics reads a node's part of a support bundle. The command is strongroom cluster support-bundle.
+func (c *Client) GetDiagnostics(ctx context.Context) (*wire.Diagnostics, error) {
+	return ask[wire.Diagnostics](ctx, c, "GET", "/v1/diagnostics", nil)
+}
+
+// ReportConnector reports whether a connector is ready. Send it every ten seconds. After 45 seconds without one, the
+// status calls the connector silent. It writes no log entry.
+func (c *Client) ReportConnector(ctx context.Context, r wire.ConnectorReport) error {
+	return c.do(ctx, "POST", "/v1/connector-reports", r, nil)
+}
+
 // GetNodeAddresses lists the nodes' addresses. As the node that answers knows them. Use it to notice that a configured
 // list of nodes is out of date.
 func (c *Client) GetNodeAddresses(ctx context.Context) (*wire.NodeAddresses, error) {

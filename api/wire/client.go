@@ -7,9 +7,9 @@ type ClientRequest struct {
 	// A P-256 or Ed25519 key, PKIX DER.
 	PublicKey []byte `json:"public_key,omitzero" maxLength:"1024"`
 	// A verifier authenticates users. An enroller changes what an account trusts. A frontend
-	// is both. A helpdesk looks accounts up, and helps their owners. An auditor reads the log.
-	Role string `json:"role,omitzero" enum:"frontend,verifier,enroller,helpdesk,auditor"`
-	// Not for auditors.
+	// is both. A helpdesk looks accounts up, and helps their owners. An auditor reads the log. A monitor reads the status.
+	Role string `json:"role,omitzero" enum:"frontend,verifier,enroller,helpdesk,auditor,monitor"`
+	// Not for auditors and monitors.
 	Tenant string `json:"tenant,omitzero" maxLength:"64" example:"acme"`
 	// The last part of the SPIFFE ID. Give each instance of a front-end a name of its own.
 	Name string `json:"name,omitzero" minLength:"1" maxLength:"64" example:"web-1"`

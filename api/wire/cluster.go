@@ -60,8 +60,30 @@ type Cluster struct {
 	Keys Keys `json:"keys,omitzero"`
 	// Whether the cluster could be restored if all nodes were lost.
 	Recovery *DisasterRecovery `json:"recovery,omitzero"`
+	// The connectors, and the other clients of tenants. At most 1000.
+	Connectors []Connector `json:"connectors,omitzero"`
+	// The proposals that wait for operators.
+	WaitingProposals []WaitingProposal `json:"waiting_proposals,omitzero"`
 	// What needs an operator, by the state and the clock of the node that answers. At most 200 of each cause.
 	Troubles []Trouble `json:"troubles,omitzero"`
+}
+
+// WaitingProposal is an open proposal, without its text.
+type WaitingProposal struct {
+	ID         string    `json:"id"`
+	Act        string    `json:"act" example:"admit-client"`
+	ProposedBy string    `json:"proposed_by" example:"alice"`
+	ExpiresAt  time.Time `json:"expires_at"`
+}
+
+// Diagnostics is what a node adds to a support bundle. It has no secrets, and no names of accounts.
+type Diagnostics struct {
+	// The node's configuration, in TOML.
+	Config string `json:"config"`
+	// In the text format of Prometheus.
+	Metrics string `json:"metrics"`
+	// The newest lines of the node's own log since its start, without the values that could name an account.
+	Log string `json:"log"`
 }
 
 // Trouble is a problem that needs an operator, now or soon.

@@ -18,6 +18,20 @@ groups:
         annotations:
           summary: No node is ready, so nobody can sign in.
           runbook: Run `strongroom cluster status`, and look each check up under "A node is not ready" in troubleshooting.md.
+      - alert: StrongroomServiceDown
+        expr: max by (job) (strongroom_troubles{cause="service-down"} unless on (job, instance) strongroom_ready == 0) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A kind of connector, such as RADIUS or the portal, has no ready server left.
+          runbook: Run `strongroom cluster status`. It names the connector and the cause. See "Connectors" in monitoring.md.
+      - alert: StrongroomConnectorFails
+        expr: max by (job) (strongroom_troubles{cause="connector-fails"} unless on (job, instance) strongroom_ready == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A connector is silent or not ready. Another one of its kind still serves.
+          runbook: Run `strongroom cluster status`. It names the connector and the cause. See "Connectors" in monitoring.md.
       # The next three take their severity from the metric: critical if sign-ins depend on it. A node that isn't ready may have old data.
       - alert: StrongroomClientExpired
         expr: max by (job, severity) (strongroom_troubles{cause="client-expired"} unless on (job, instance) strongroom_ready == 0) > 0

@@ -33,6 +33,7 @@ const (
 	recoveryKeyPrefix = "c/recovery-key/" // c/recovery-key/<node id>
 
 	backupWriterPrefix = "c/backup-writer/" // c/backup-writer/<node id>
+	connectorsPrefix   = "c/connectors/"    // c/connectors/<SPIFFE ID>
 	keyUsePrefix       = "c/key-use/"       // c/key-use/<SHA-256 of an operator's key>
 
 	tighteningsPrefix  = "c/tightenings/"  // c/tightenings/<tenant>

@@ -16,6 +16,7 @@ type ReportCommand struct {
 
 	Session      *OperatorSession `cbor:"10,keyasint,omitempty"`
 	BackupWriter *BackupWriter    `cbor:"11,keyasint,omitempty"`
+	Connector    *ConnectorReport `cbor:"12,keyasint,omitempty"` // from LevelConnectors
 }
 
 // Encode serialises the command for the engine to replicate.
@@ -24,8 +25,11 @@ func (c *ReportCommand) Encode() []byte { return encode(aboutReport, c) }
 func (c *ReportCommand) origin() (node string, at account.Time) { return c.Node, c.Time }
 
 func (c *ReportCommand) check() error {
-	if (c.Session == nil) == (c.BackupWriter == nil) {
+	if boolToInt(c.Session != nil)+boolToInt(c.BackupWriter != nil)+boolToInt(c.Connector != nil) != 1 {
 		return errKind
+	}
+	if c.Connector != nil {
+		return c.Connector.Validate()
 	}
 	return nil
 }
@@ -42,6 +46,8 @@ func (c *ReportCommand) apply(_ *Machine, tx Tx) (Applied, error) {
 		return Applied{}, c.Session.record(tx, c.Time)
 	case c.BackupWriter != nil:
 		return Applied{}, c.BackupWriter.record(tx, c.Node)
+	case c.Connector != nil:
+		return Applied{IsQuiet: true}, c.Connector.record(tx, c.Time)
 	}
 	return Applied{}, errKind
 }

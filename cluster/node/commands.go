@@ -26,9 +26,12 @@ const (
 	Auditor
 	Peer    // another node of the cluster
 	Officer // of managed tenants, with an SSH key that their policies list
+	Monitor // reads the cluster's status, and nothing else
 )
 
-var roleNames = [...]string{"invalid", "frontend", "verifier", "enroller", "helpdesk", "operator", "auditor", "node", "officer"}
+var roleNames = [...]string{
+	"invalid", "frontend", "verifier", "enroller", "helpdesk", "operator", "auditor", "node", "officer", "monitor",
+}
 
 func (r Role) String() string {
 	if int(r) >= len(roleNames) {

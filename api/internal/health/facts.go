@@ -34,6 +34,8 @@ type facts struct {
 	upkeep    []node.UpkeepFailure
 	overload  []node.Overload // the most frequent first
 
+	connectors []connectorFacts
+
 	lastBackup   *node.LastBackup // nil: this node has no schedule
 	otherHistory error            // see node.Node.CheckSameHistory
 
@@ -78,6 +80,9 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 		return nil, err
 	}
 	if _, err := node.View(m.node, func(s machine.State) (*facts, error) { return f, f.readState(s) }); err != nil {
+		return nil, err
+	}
+	if f.connectors, err = node.View(m.node, m.readConnectors); err != nil {
 		return nil, err
 	}
 	for i, w := range f.waiting {

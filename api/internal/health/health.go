@@ -7,6 +7,7 @@ package health
 import (
 	"crypto/x509"
 	"sync/atomic"
+	"time"
 
 	"strongroom.internal/cluster/node"
 )
@@ -19,12 +20,15 @@ type Monitor struct {
 	growth     atomic.Pointer[logGrowth]
 	unsigned   atomic.Pointer[unsignedEntry]
 
+	clock         stepWatch
 	machineFaults atomic.Pointer[[]string]
 }
 
 // NewMonitor makes a Monitor. isIdentity says whether a name has the form of an identity of this cluster.
 func NewMonitor(n *node.Node, isIdentity func(name string) bool) *Monitor {
-	return &Monitor{node: n, isIdentity: isIdentity}
+	m := &Monitor{node: n, isIdentity: isIdentity}
+	m.clock.noteReading(n.Now().Round(0), time.Now())
+	return m
 }
 
 // RecordServed remembers whose a certificate's key is, in case it is refused later.

@@ -21,6 +21,8 @@ var troubleRules = []struct {
 	{cause: "client-key-ends", find: forEachClient(checkRenewalOverdue)},
 	{cause: "client-admission-ends", find: forEachClient(checkAdmissionEnd)},
 	{cause: "clients-refused", find: findRefusedClients},
+	{cause: "service-down", find: findDownServices},
+	{cause: "connector-fails", find: findFailingConnectors},
 	{cause: "codes-undelivered", find: findUndeliveredTo(machine.ToGateway)},
 	{cause: "notices-wait", find: findUndeliveredTo(machine.ToFrontend)},
 	{cause: "certificate-ends", find: checkCertificateEnd},

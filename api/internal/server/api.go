@@ -15,6 +15,7 @@ import (
 	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/internal/health"
 	"strongroom.internal/api/quota"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/memo"
 	"strongroom.internal/cluster/node"
 )
@@ -29,6 +30,8 @@ type Config struct {
 	MaxWrong    int                  // a tenant's wrong codes before answers to guesses are delayed; 0: 100
 	ApprovalKey string               // of a node with a TPM, as a line of an SSH public key file
 	Image       string               // the version of the appliance's image that the node has booted; empty: none
+	// Diagnose returns the node's configuration and its own log, without secrets and names of accounts. It can be nil.
+	Diagnose func() wire.Diagnostics
 }
 
 // API is the handler of every route. It is safe for concurrent use.
@@ -37,6 +40,7 @@ type API struct {
 	trustDomain    string
 	approvalKey    string
 	image          string
+	diagnose       func() wire.Diagnostics
 	specifications Specifications
 	log            hclog.Logger
 	logsRequests   bool // log every request
@@ -75,7 +79,7 @@ func New(c Config, specifications Specifications) (*API, error) {
 	}
 
 	a := &API{
-		node: c.Node, trustDomain: c.TrustDomain, approvalKey: c.ApprovalKey, image: c.Image, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
+		node: c.Node, trustDomain: c.TrustDomain, approvalKey: c.ApprovalKey, image: c.Image, diagnose: c.Diagnose, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
 		heartbeat: streamHeartbeat, writeTimeout: streamWriteTimeout, specifications: specifications,
 		bodyQuota:       quota.Quota{Max: maxReceiving},
 		anonymousQuota:  quota.Quota{Max: maxAnonymousRequests},

@@ -19,8 +19,14 @@ var clusterOperations = []operation{
 	newOperation("GET /readyz", anybody, "readyz", "Check whether the node can verify codes", `
 If not, the response is the problem unavailable. Clients that the cluster knows see what is missing.`,
 		(*API).readyz).withoutQuota().withoutFloor(),
-	newOperation("GET /v1/cluster", operator|auditor|member, "get-cluster", "Read the state of the cluster", `
+	newOperation("GET /v1/cluster", operator|auditor|monitor|member, "get-cluster", "Read the state of the cluster", `
 As the node that answers sees it.`, (*API).getCluster).withoutFloor(),
+	newOperation("GET /v1/diagnostics", operator|monitor|member, "get-diagnostics", "Read a node's part of a support bundle", `
+The command is strongroom cluster support-bundle.`, (*API).getDiagnostics).withoutFloor(),
+	newOperation("POST /v1/connector-reports", verifier|enroller|helpdesk|auditor, "report-connector",
+		"Report whether a connector is ready", `
+Send it every ten seconds. After 45 seconds without one, the status calls the connector silent. It writes no log entry.`,
+		(*API).reportConnector),
 	newOperation("GET /v1/nodes", verifier|enroller|helpdesk|operator|auditor|officer, "get-node-addresses",
 		"List the nodes' addresses", `
 As the node that answers knows them. Use it to notice that a configured list of nodes is out of date.`, (*API).getNodeAddresses),
@@ -124,6 +130,13 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 	}
 
 	if w.KeyUses, err = node.View(a.node, health.ListKeyUses); err != nil {
+		return nil, err
+	}
+
+	if w.Connectors, err = a.health.Connectors(); err != nil {
+		return nil, err
+	}
+	if w.WaitingProposals, err = node.View(a.node, a.listWaitingProposals); err != nil {
 		return nil, err
 	}
 

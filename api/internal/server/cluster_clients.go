@@ -11,8 +11,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -27,8 +27,8 @@ var clientOperations = []operation{
 Its key identifies it. The client signs its own certificate, and renews its key every few days until it is suspended, or
 until the expiry date that you give. To admit several clients of a tenant, and set its policy and its webhook with the same
 proposal, give setup.`, (*API).admitClient).withStatusCreated(),
-	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Replace this client's key",
-		`
+	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor|monitor, renewClientOperation,
+		"Replace this client's key", `
 Send this over a connection with the old key, which works for ten more minutes. The function KeepRenewed of the Go client does
 this every day. For 30 days after its expiry, a key that is neither suspended nor replaced can still do this, and nothing else.
 
@@ -82,14 +82,20 @@ func (a *API) parseClientRequest(r *wire.ClientRequest) (*machine.AdmitClient, e
 	if err != nil {
 		return nil, err
 	}
-	path := []string{r.Role, r.Name}
+	parts := []string{r.Role, r.Name}
 	if r.Tenant != "" {
-		path = append([]string{"tenant", r.Tenant}, path...)
+		parts = append([]string{"tenant", r.Tenant}, parts...)
 	}
-	identity := node.SPIFFE(cluster.TrustDomain, path...).String()
+	identity := node.SPIFFE(cluster.TrustDomain, parts...).String()
 	caller, err := CallerFromIdentity(a.trustDomain, identity)
 	if err != nil || caller.Role == node.Operator || caller.Role == node.Peer {
-		return nil, invalidField("name", node.NameRule+"; so must the tenant, which is required for every role but auditor")
+		return nil, invalidField("name", node.NameRule+"; so must the tenant, which is required for every role but auditor and monitor")
+	}
+	if caller.Role == node.Monitor {
+		isKnown, err := node.View(a.node, func(s machine.State) (bool, error) { return s.AtLeast(machine.LevelConnectors) })
+		if err != nil || !isKnown {
+			return nil, cmp.Or(err, node.ErrLevel)
+		}
 	}
 	until, err := a.parseAdmissionEnd(identity, r.LifetimeSeconds, r.UntilSuspended)
 	if err != nil {
@@ -128,8 +134,10 @@ func (a *API) parseAdmissionEnd(identity string, seconds int64, untilSuspended b
 	return account.Time(a.node.Now().Add(life).Truncate(time.Second).UnixMilli()), nil
 }
 
-// isAuditor takes the SPIFFE ID of a client. All other clients belong to a tenant.
-func isAuditor(identity string) bool { return !strings.Contains(identity, "/tenant/") }
+// isAuditor takes the SPIFFE ID of a client.
+func isAuditor(identity string) bool {
+	return !isTenantIdentity(identity) && path.Base(path.Dir(identity)) == node.Auditor.String()
+}
 
 // parseKeyLifetime returns the lifetime of a client's keys, or 0 if the request chooses none.
 func parseKeyLifetime(seconds int64) (account.Time, error) {
@@ -185,7 +193,7 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 	if err != nil {
 		return nil, err
 	}
-	if c.Role == node.Auditor && c.Identity != "" {
+	if c.Tenant == "" && c.Identity != "" {
 		if err := a.auditorLimit.chargeEntry(c.Identity, a.node.Now()); err != nil {
 			return nil, err
 		}

@@ -23,7 +23,7 @@ Send an Idempotency-Key with each change and each verification. If you don't get
 same key on any node: it has one effect and one answer. Errors are RFC 9457 problems: branch on their type. A wrong code
 is an answer, not an error.`
 
-var roleNames = []string{"verifier", "enroller", "helpdesk", "operator", "auditor", "node", "officer"}
+var roleNames = []string{"verifier", "enroller", "helpdesk", "operator", "auditor", "node", "officer", "monitor"}
 
 func (s roles) names() (names []string) {
 	for i, name := range roleNames {

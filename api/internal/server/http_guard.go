@@ -214,7 +214,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 // The operations of front-ends catch up only where they must, because that costs a round trip.
 func (e *exchange) mustSeeEarlierWrites() bool {
 	role := e.caller.Role
-	isAdministrator := role == node.Operator || role == node.Auditor || role == node.Officer
+	isAdministrator := role == node.Operator || role == node.Auditor || role == node.Officer || role == node.Monitor
 	return isAdministrator && e.operation.hasSingleAnswer && e.operation.allowed != anybody
 }
 

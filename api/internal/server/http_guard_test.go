@@ -29,7 +29,7 @@ func TestARoleMayDoWhatTheRowSaysAndNothingElse(t *testing.T) {
 		"{path...}", "0/000", "{entry}", "0", "{destination}", "gateway")
 	for identity, role := range map[string]roles{
 		"tenant/roles/frontend/web": verifier | enroller, "tenant/roles/helpdesk/hugo": helpdesk, "operator/olga": operator | officer,
-		"auditor/ada": auditor, "node/n2": member, "": anybody,
+		"auditor/ada": auditor, "monitor/pager": monitor, "node/n2": member, "": anybody,
 	} {
 		c := r.raw(t, identity)
 		for _, o := range allOperations() {

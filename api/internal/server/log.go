@@ -18,7 +18,7 @@ import (
 const logEntriesPath = "/v1/log/entries"
 
 var logOperations = []operation{
-	newOperation("GET /v1/log", operator|auditor, "get-log", "Read the state of the log", `
+	newOperation("GET /v1/log", operator|auditor|monitor|member, "get-log", "Read the state of the log", `
 Its trees, who signs them, and how long entries are kept.`, (*API).getLog),
 	newOperation("GET "+logEntriesPath, operator|auditor, "get-log-entries", "Read entries, or search them", `
 An entry is found if it has each value that you give. A page can be empty and still have a cursor. A search proves nothing:

@@ -130,6 +130,7 @@ const (
 	auditor
 	member  // is a node of the cluster
 	officer // resets the accounts of a managed tenant
+	monitor // reads the status
 
 	anybody = roles(0) // no certificate is needed
 
@@ -138,7 +139,7 @@ const (
 // rolesOf maps the role in a client's identity to the roles that operations check.
 var rolesOf = map[node.Role]roles{
 	node.Frontend: verifier | enroller, node.Verifier: verifier, node.Enroller: enroller, node.Helpdesk: helpdesk, node.Auditor: auditor,
-	node.Peer: member, node.Officer: officer,
+	node.Peer: member, node.Officer: officer, node.Monitor: monitor,
 	node.Operator: operator | officer, // where a tenant says so: see resolveTenantAndAccount
 }
 

@@ -23,7 +23,7 @@ import (
 func newClientCommand(o *connection) *cobra.Command {
 	return o.addConnectionFlags(newCommandGroup("client", "Manage API clients", `
 A client is a key that operators have admitted. Front-ends authenticate users, help desks read
-accounts, and auditors read the log.`,
+accounts, auditors read the log, and monitors read the status.`,
 		newClientCodeCommand(o),
 		newClientKeyCommand(o),
 		newClientAdmitCommand(o),
@@ -113,15 +113,18 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 The admission lasts until the client is suspended, or for --lifetime. An auditor's lasts a year, unless it has
 --until-suspended.`,
 		Example: `  strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub
+  strongroom client admit --role monitor --name on-call --key-lifetime 366d --out on-call
   strongroom client admit --role auditor --name jo --lifetime 720h --out jo
   strongroom client admit --role auditor --name quarterly --key-lifetime 100d --public-key quarterly.pub`,
 		PreRunE: func(c *cobra.Command, _ []string) error {
-			switch roles := []string{"frontend", "verifier", "enroller", "helpdesk", "auditor"}; {
+			switch roles := []string{"frontend", "verifier", "enroller", "helpdesk", "auditor", "monitor"}; {
 			case !slices.Contains(roles, r.Role):
 				return usageError(c, fmt.Errorf("--role: %q is not one of %s", r.Role, strings.Join(roles, ", ")))
 			case r.Role == "auditor" && r.Tenant != "":
 				return usageError(c, errors.New("an auditor reads the log of all tenants: leave out --tenant"))
-			case r.Role != "auditor" && r.Tenant == "":
+			case r.Role == "monitor" && r.Tenant != "":
+				return usageError(c, errors.New("a monitor reads the status of the whole cluster: leave out --tenant"))
+			case r.Role != "auditor" && r.Role != "monitor" && r.Tenant == "":
 				return usageError(c, fmt.Errorf("the role %s needs --tenant", r.Role))
 			}
 			if err := machine.CheckKeyLife(account.Time(keyLifetime.Milliseconds())); err != nil {
@@ -284,7 +287,7 @@ func newClientRenewCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew this client's key",
-		Long: `For front-ends, help desks and auditors: run it every day. The old key works for ten more minutes. If it is
+		Long: `For all clients but operators: run it every day. The old key works for ten more minutes. If it is
 interrupted, run it again. It also works for 30 days after the key has expired, and after the cluster was restored from a
 backup with an earlier key. The timer strongroom-renew@USER.timer runs it.
 

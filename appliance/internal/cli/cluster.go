@@ -20,16 +20,20 @@ import (
 func newClusterCommand(o *connection) *cobra.Command {
 	return o.addConnectionFlags(newCommandGroup("cluster", "Create or restore a cluster, connect to it, and show its status", "",
 		newClusterCreateCommand(o), newClusterConnectCommand(o), newClusterCodeCommand(o), newClusterRestoreCommand(o),
-		newClusterStatusCommand(o), newAcknowledgeSoftwareCommand(o)))
+		newClusterStatusCommand(o), newSupportBundleCommand(o), newAcknowledgeSoftwareCommand(o)))
 }
 
 func newClusterStatusCommand(o *connection) *cobra.Command {
 	var isStrict bool
+	var nodeConfig string
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the nodes, and any problems",
-		Long: `Queries each node, so it also shows where the nodes disagree. Then lists the problems, worst first, each
-with its fix. A problem of several nodes takes one line. With --output json, the field troubles lists it for each node.
+		Short: "Show whether users can sign in, and what to do",
+		Long: `Begins with a verdict and a numbered list of what to do, worst first. Then it shows the nodes and the connectors.
+It queries each node, so it also shows where the nodes disagree. A problem of several nodes takes one line. With --output
+json, the field troubles lists it for each node.
+
+It needs the key of an operator, an auditor or a monitor. On a node, root needs none.
 
 The section recovery says whether the cluster could be restored if all nodes were lost: proved, not proved, or no.
 
@@ -37,39 +41,33 @@ Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothin
 Exit code 6: a problem is critical, or the cluster can't be restored. With --strict also: there is any problem or
 recovery risk, recovery is not proved, or a join or an upgrade is unfinished.`,
 		Example: "  strongroom cluster status\n  strongroom cluster status --strict",
-		RunE:    func(c *cobra.Command, _ []string) error { return o.showClusterStatus(c.Context(), isStrict) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			in, err := o.newInspectorAnywhere(nodeConfig)
+			if err != nil {
+				return err
+			}
+			defer in.close()
+			return o.showClusterStatus(c.Context(), in, isStrict)
+		},
 	}
+	c.Flags().StringVar(&nodeConfig, "config", "", nodeConfigHelp)
 	c.Flags().BoolVar(&isStrict, "strict", false, "Exit with 6 if there is any warning, or recovery is not proved")
 	return c
 }
 
-func (o *connection) showClusterStatus(ctx context.Context, isStrict bool) error {
-	in, err := o.newInspector()
-	if err != nil {
-		return err
-	}
-	defer in.close()
-
+func (o *connection) showClusterStatus(ctx context.Context, in *inspector, isStrict bool) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	s, err := in.fetchClusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	o.followRoots(ctx, in.cluster, s.roots)
-	o.warnOfStaleNodes(ctx, in.cluster, in.nodes)
-
-	printed := *s
-	if o.Format != "json" {
-		printed.Troubles, printed.Recovery = nil, withoutSentences(s.Recovery) // they are too wide for a table
-		printed.Notes = nil
-	}
-	if err := o.Print(&printed); err != nil {
+	if err := o.printClusterStatus(s); err != nil {
 		return err
 	}
-	o.sayProblems(s)
-	for _, note := range s.Notes {
-		o.Say("note: %s", note)
+	if in.cluster != nil {
+		o.followRoots(ctx, in.cluster, s.roots)
+		o.warnOfStaleNodes(ctx, in.cluster, in.nodes)
 	}
 
 	switch {
@@ -84,8 +82,30 @@ func (o *connection) showClusterStatus(ctx context.Context, isStrict bool) error
 	return s.checkNothingIsCritical()
 }
 
+func (o *connection) printClusterStatus(s *clusterStatus) error {
+	if o.Format == "json" {
+		defer o.sayProblems(s)
+		return o.Print(s)
+	}
+	o.sayProblems(s)
+
+	// The sentences are too wide for a table.
+	printed := *s
+	printed.Verdict, printed.Troubles, printed.Notes, printed.WaitingProposals = "", nil, nil, nil
+	printed.Recovery, printed.Connectors = withoutSentences(s.Recovery), nil
+	for _, c := range s.Connectors {
+		if c.Kind != "" {
+			c.Problem = ""
+			printed.Connectors = append(printed.Connectors, c)
+		}
+	}
+	return o.Print(&printed)
+}
+
 // clusterStatus is the cluster, with the answers of all nodes.
 type clusterStatus struct {
+	Verdict string `json:"verdict,omitzero"` // a sentence for people
+
 	ID     string `json:"id"`
 	Leader string `json:"leader,omitzero"`
 	Term   uint64 `json:"term"`
@@ -100,9 +120,12 @@ type clusterStatus struct {
 	Rotation     *wire.Rotation         `json:"rotation,omitzero"`
 	Modules      wire.Modules           `json:"modules,omitzero"`
 	Nodes        []nodeStatus           `json:"nodes"`
+	Connectors   []wire.Connector       `json:"connectors,omitzero"`
 	Recovery     *wire.DisasterRecovery `json:"recovery,omitzero"`
 	Troubles     []wire.Trouble         `json:"troubles,omitzero"`
-	// Notes are exemptions and differences between the nodes that may be deliberate. They aren't problems.
+
+	WaitingProposals []wire.WaitingProposal `json:"waiting_proposals,omitzero"`
+	// Notes are facts that may be deliberate, and what wasn't checked. They aren't problems.
 	Notes []string `json:"notes,omitzero"`
 
 	loneOfficers, officersWithoutAccount []string // see wire.Cluster
@@ -141,6 +164,7 @@ type nodeStatus struct {
 	askedAt           time.Time
 	answeredAt        string            // the address at which it has answered
 	contact           *wire.NodeContact // if it didn't answer, and the other nodes have heard it since
+	isUnheard         bool              // it didn't answer, and a node with a quorum doesn't hear it either
 	answeredAs        string            // the id that the machine at its address gave
 	failedChecks      []wire.FieldError // to be ready
 	ownView           wire.Cluster      // its answer
@@ -151,9 +175,9 @@ type nodeStatus struct {
 func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, error) {
 	short, cancel := context.WithTimeout(ctx, time.Duration(len(in.nodes))*nodeQueryTimeout)
 	defer cancel()
-	seen, err := in.cluster.GetCluster(short)
+	seen, err := in.describeCluster(short)
 	if err != nil {
-		return nil, explainNoNodeAnswers(err)
+		return nil, err
 	}
 
 	s := in.queryAllNodes(ctx, seen)
@@ -165,10 +189,11 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 
 	in.askAboutUnreachable(ctx, s)
 	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
-	s.Notes = s.listBackupPlaceNotes()
+	s.Notes = slices.Concat(s.listBackupPlaceNotes(), s.listUncheckedConnectors())
 	for _, exemption := range seen.RuleExemptions {
 		s.Notes = append(s.Notes, policyfile.DescribeExemption(exemption))
 	}
+	s.Verdict = s.describeVerdict()
 	return s, nil
 }
 
@@ -179,7 +204,7 @@ func explainNoNodeAnswers(err error) error {
 	}
 	const advice = "No node answers in time. Unless this machine's network is at fault, sign-ins fail or are very slow. " +
 		"On each node, run `systemctl status strongroom` and " +
-		"`strongroom health --config /etc/strongroom/strongroom.toml`, " +
+		"`strongroom cluster status` as root, " +
 		"or read the console of an image. --nodes names other nodes."
 	return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  %s", err, advice))
 }
@@ -190,6 +215,7 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
 	s.Modules, s.loneOfficers, s.officersWithoutAccount = seen.Modules, seen.LoneOfficers, seen.OfficersWithoutAccount
 	s.Rotation, s.roots = seen.Keys.Rotation, seen.Keys.Roots
+	s.Connectors, s.WaitingProposals = seen.Connectors, seen.WaitingProposals
 	for _, operator := range seen.Operators {
 		s.Operators = append(s.Operators, operator.Name)
 	}

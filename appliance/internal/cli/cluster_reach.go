@@ -82,7 +82,11 @@ func (in *inspector) askAboutUnreachable(ctx context.Context, s *clusterStatus) 
 func (s *clusterStatus) noteContacts(view wire.Cluster, now time.Time) (isTooEarly bool) {
 	for _, member := range view.Nodes {
 		i := slices.IndexFunc(s.Nodes, func(n nodeStatus) bool { return n.ID == member.ID && n.isDown() })
-		if i < 0 || member.Contact == nil || s.Nodes[i].unreachableFix != "" {
+		if i < 0 || s.Nodes[i].unreachableFix != "" {
+			continue
+		}
+		s.Nodes[i].isUnheard = true // contact overrules it
+		if member.Contact == nil {
 			continue
 		}
 

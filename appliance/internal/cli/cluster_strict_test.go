@@ -23,7 +23,7 @@ func TestRemainingStepsEndWithTheDrill(t *testing.T) {
 
 	got := strings.Join(strings.Fields(strings.Join(s.listRemainingSteps(), " ")), " ")
 	want := regexp.MustCompile(`^1\. nodes n1, n2: PIN in clear\. Seal it\. 2\. in software\. Accept it\. ` +
-		`3\. node n2 doesn't vote yet\. .* 4\. .*no backup\. First .* enrol a user.* backup make .* backup verify .*$`)
+		`3\. node n2 doesn't vote yet\. .* 4\. .*no backup\. Run the drill\.$`)
 	if !want.MatchString(got) {
 		t.Error(got)
 	}

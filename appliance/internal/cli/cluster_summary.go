@@ -2,11 +2,15 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
 )
 
 // The ranks of problems, from the worst to the mildest.
@@ -65,26 +69,89 @@ func listRecoveryProblems(r *wire.DisasterRecovery) []wire.Trouble {
 	return append([]wire.Trouble{verdict}, r.Risks...)
 }
 
-// sayProblems writes the sorted problems. The lines about recovery stay together, at the rank of the worst of them.
-func (o *connection) sayProblems(s *clusterStatus) {
-	recoveryRank := rankWeakSetup
-	for _, t := range listRecoveryProblems(s.Recovery) {
-		recoveryRank = min(recoveryRank, rankTrouble(t))
-	}
-	var pending *wire.DisasterRecovery
-	if s.Recovery != nil {
-		pending = new(*s.Recovery)
-		pending.Risks = mergeAcrossNodes(pending.Risks)
+// describeVerdict says in one sentence whether users can sign in, as far as that was checked.
+func (s *clusterStatus) describeVerdict() string {
+	isReady := func(c wire.Connector) bool { return c.State == wire.ConnectorReady }
+	works := "the cluster verifies codes"
+	if slices.ContainsFunc(s.Connectors, isReady) {
+		works = "users can sign in"
 	}
 
-	for _, t := range abridgeTroubles(mergeAcrossNodes(s.Troubles)) {
-		if rankTrouble(t) > recoveryRank {
-			o.sayRecovery(pending)
-			pending = nil
-		}
-		o.Say("%s: %s", t.Severity, strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
+	problems := s.summariseProblems()
+	switch {
+	case !s.Quorum || !s.hasNode(nodeStatus.isReady):
+		return "nobody can sign in"
+	case len(problems) == 0:
+		return works + ", and no problem was found"
+	case problems[0].Severity == wire.SeverityCritical && problems[0].StopsSignIns:
+		return "some or all users can't sign in"
+	case problems[0].Severity == wire.SeverityCritical:
+		return works + ", but a problem is critical"
 	}
-	o.sayRecovery(pending)
+	return works + ", and there are warnings"
+}
+
+// listUncheckedConnectors names the clients of which the cluster doesn't know whether they work.
+func (s *clusterStatus) listUncheckedConnectors() []string {
+	var names []string
+	for _, c := range s.Connectors {
+		if c.State == wire.ConnectorNotChecked {
+			names = append(names, path.Base(c.Client))
+		}
+	}
+	if more := len(names) - maxTroublesPerKind; more > 0 {
+		names = append(names[:maxTroublesPerKind], fmt.Sprintf("and %d more", more))
+	}
+
+	switch {
+	case len(names) > 0:
+		return []string{"not checked: whether these clients work, because they send no reports: " + strings.Join(names, ", ")}
+	case s.FeatureLevel < machine.LevelConnectors:
+		return []string{"not checked: the connectors, until all nodes are upgraded"}
+	}
+	return nil
+}
+
+// listSteps returns what to do: the problems, worst first, and then the proposals that wait.
+func (s *clusterStatus) listSteps() (steps []string) {
+	isRisk := func(t wire.Trouble) bool {
+		return s.Recovery != nil && slices.ContainsFunc(s.Recovery.Risks, func(r wire.Trouble) bool { return r.Cause == t.Cause })
+	}
+	for _, t := range s.summariseProblems() {
+		switch {
+		case t.Cause == causeRecovery:
+			steps = append(steps, fmt.Sprintf("recovery: %s, because %s. %s", s.Recovery.Verdict, s.Recovery.Reason, t.Fix))
+		case isRisk(t):
+			steps = append(steps, fmt.Sprintf("recovery: %s. %s", t.Text, t.Fix))
+		default:
+			steps = append(steps, t.Severity+": "+strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
+		}
+	}
+
+	for _, p := range s.WaitingProposals {
+		steps = append(steps, fmt.Sprintf("waiting: %s has proposed %s, which expires at %s. "+
+			"Operators decide with `strongroom proposal approve %s`, or reject it.",
+			p.ProposedBy, p.Act, p.ExpiresAt.UTC().Format(time.RFC3339), p.ID))
+	}
+	return steps
+}
+
+// sayProblems writes the verdict, the numbered steps, and what else there is to know.
+func (o *connection) sayProblems(s *clusterStatus) {
+	o.Say("%s", s.Verdict)
+	for i, step := range s.listSteps() {
+		o.Say("%d. %s", i+1, step)
+	}
+
+	if r := s.Recovery; r != nil && r.Verdict == wire.VerdictProved {
+		o.Say("recovery: proved on %s", r.ProvedAt.UTC().Format(time.DateOnly))
+	}
+	if r := s.Recovery; r != nil && r.AtRisk != nil {
+		o.Say("recovery: %s", r.AtRisk.Text)
+	}
+	for _, note := range s.Notes {
+		o.Say("note: %s", note)
+	}
 }
 
 // nodeDetails matches what differs between the reports of one problem: numbers, times, addresses and paths.

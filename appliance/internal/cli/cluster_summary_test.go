@@ -42,9 +42,9 @@ func TestSummaryMergesNodesAndPutsTheWorstFirst(t *testing.T) {
 	}
 
 	var said bytes.Buffer
-	sortWorstFirst(s.Troubles)
+	s.WaitingProposals = []wire.WaitingProposal{{ID: "k3x7"}}
 	(&connection{Terminal: &term.Terminal{Err: &said}}).sayProblems(s)
-	order := regexp.MustCompile(`(?s)critical: expired.*recovery: no,.*nodes n1, n2: PIN.*n4: off.*nodes n1, n3: no user`)
+	order := regexp.MustCompile(`(?s)1\. critical: expired.*2\. recovery: no,.*n4: off.*n1, n2: PIN.*n1, n3: no user.*8\. waiting: `)
 	if !order.Match(said.Bytes()) {
 		t.Errorf("the status says:\n%s", &said)
 	}

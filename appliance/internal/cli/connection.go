@@ -90,7 +90,7 @@ func (o *connection) resolveClientConfig() (client.Config, error) {
 	if len(nodes) == 0 || credentials == "" {
 		return client.Config{}, term.WithExit(term.ExitUsage, errors.New(
 			"give --nodes and --credentials, or write both to ~/.config/strongroom/client.toml. See \"Connect to the cluster\" in operators.md\n"+
-				"  On a node, `strongroom health --config /etc/strongroom/strongroom.toml` needs neither"))
+				"  On a node, root needs neither for `strongroom cluster status`"))
 	}
 	nodes, err := connect.NodeAddresses(nodes)
 	if err != nil {

@@ -19,18 +19,19 @@ func newHealthCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Check whether nodes can verify codes now",
-		Long: `With --config, it asks the node of that configuration on api.metrics_listen, which needs no
-certificate: for health checks on the machine itself. Without, it asks each of --nodes. Exit code 3: a node is not
-ready.`,
+		Long: `On a node, or with --config, it asks only that node, on api.metrics_listen, which needs no
+certificate. Elsewhere, it asks each of --nodes. Exit code 3: a node is not ready.
+
+strongroom cluster status shows the other nodes and the connectors too.`,
 		Example: "  strongroom health --config /etc/strongroom/strongroom.toml",
 	}
-	c.Flags().StringVar(&path, "config", "", "Configuration of the node on this machine")
+	c.Flags().StringVar(&path, "config", "", nodeConfigHelp)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
 		defer cancel()
 		var all []daemon.Health
 		var err error
-		if path != "" {
+		if path = o.chooseNodeConfig(path); path != "" {
 			all, err = daemon.LocalHealth(ctx, path)
 		} else {
 			all, err = o.checkNodesHealth(ctx)

@@ -5,19 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/node/daemon"
+	"strongroom.internal/appliance/internal/node/datadir"
 )
 
 // inspector asks single nodes about themselves, and doesn't repeat a question. It keeps its connections, because each new one
 // costs the node a signature in its module.
 type inspector struct {
-	cluster   *client.Client // for questions that any node can answer
+	cluster   *client.Client // for questions that any node can answer; nil on a node, without a key
 	nodes     []string       // API addresses, from the flags or the client's configuration
 	transport *http.Transport
 }
@@ -29,19 +34,68 @@ const nodeQueryTimeout = 3 * time.Second
 const nodeConnectTimeout = nodeQueryTimeout - 200*time.Millisecond
 
 func (o *connection) newInspector() (*inspector, error) {
-	cluster, config, err := o.connect()
+	cluster, settings, err := o.connect()
 	if err != nil {
 		return nil, err
 	}
-	return &inspector{cluster, config.Nodes, &http.Transport{
-		TLSClientConfig: config.TLS.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: nodeQueryTimeout,
+	return &inspector{cluster, settings.Nodes, &http.Transport{
+		TLSClientConfig: settings.TLS.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: nodeQueryTimeout,
 		DialContext: client.Dialer{Timeout: nodeConnectTimeout}.DialContext,
 		HTTP2:       &http.HTTP2Config{SendPingTimeout: nodeQueryTimeout, PingTimeout: nodeQueryTimeout},
 	}}, nil
 }
 
+// newInspectorAnywhere is newInspector, but on a node it needs no key. path is the node's configuration, if a flag names one.
+func (o *connection) newInspectorAnywhere(path string) (*inspector, error) {
+	path = o.chooseNodeConfig(path)
+	if path == "" {
+		return o.newInspector()
+	}
+	cfg, err := config.Read(path)
+	if err != nil {
+		return nil, err
+	}
+
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return daemon.DialLocal(ctx, cfg) }
+	return &inspector{nodes: []string{cfg.APIAddress()}, transport: &http.Transport{DialTLSContext: dial}}, nil
+}
+
+// chooseNodeConfig returns the configuration of the node on this machine, or "" if the command is to use a key.
+func (o *connection) chooseNodeConfig(named string) string {
+	if named != "" || len(o.listKnownNodes()) > 0 || o.credentials != "" || o.configPath != "" {
+		return named
+	}
+	if _, err := os.Stat(datadir.DefaultConfig); err != nil {
+		return ""
+	}
+	return datadir.DefaultConfig
+}
+
+const nodeConfigHelp = "Configuration of the node on this machine, which root asks without a key " +
+	"(default: " + datadir.DefaultConfig + ", if no nodes are configured)"
+
+// describeCluster returns the cluster as the first node that answers sees it.
+func (in *inspector) describeCluster(ctx context.Context) (*wire.Cluster, error) {
+	if in.cluster != nil {
+		seen, err := in.cluster.GetCluster(ctx)
+		if err != nil {
+			return nil, explainNoNodeAnswers(err)
+		}
+		return seen, nil
+	}
+
+	seen := new(wire.Cluster)
+	if err := in.getJSON(ctx, in.nodes[0], "/v1/cluster", seen); err != nil {
+		return nil, fmt.Errorf("%w\n  Run this as root. If the node is down, `strongroom health` and "+
+			"`journalctl -u strongroom -u strongroom-module` say why, and another node has the status", err)
+	}
+	return seen, nil
+}
+
 func (in *inspector) close() {
-	in.cluster.Close()
+	if in.cluster != nil {
+		in.cluster.Close()
+	}
 	in.transport.CloseIdleConnections()
 }
 

@@ -114,6 +114,7 @@ func (k Connector) openAndServe(ctx context.Context, path string, log hclog.Logg
 		return serve(ctx)
 	}
 	go s.keepKeyCurrent(ctx, folder, s.cluster)
+	defer s.startReporting(ctx, k.Name)()
 	return serve(ctx)
 }
 

@@ -20,6 +20,8 @@ import (
 const (
 	// maxQueued is how many bytes may wait.
 	maxQueued = 1 << 20
+	// maxRecent is how many bytes Recent has at least, once that many were written. It has at most twice as many.
+	maxRecent = 256 << 10
 	// patience is how long a Write waits for its line. After that, none waits until the queue is empty again.
 	patience = 5 * time.Millisecond
 	// flushTimeout is how long a program that ends waits for its journal.
@@ -40,6 +42,7 @@ type Writer struct {
 	isBehind   bool
 	dropped    uint64
 	unreported uint64 // dropped lines that the journal doesn't know of
+	recent     []byte // the end of all that was written
 }
 
 // New returns a Writer for a journal, such as standard error.
@@ -68,6 +71,12 @@ func (w *Writer) enqueue(line []byte) (drained <-chan struct{}, mayWait bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	w.recent = append(w.recent, line...)
+	if len(w.recent) > 2*maxRecent {
+		_, whole, _ := bytes.Cut(w.recent[len(w.recent)-maxRecent:], []byte("\n"))
+		w.recent = bytes.Clone(whole)
+	}
+
 	w.lines = append(w.lines, line)
 	w.size += len(line)
 	for w.size > maxQueued && len(w.lines) > 1 {
@@ -81,6 +90,17 @@ func (w *Writer) enqueue(line []byte) (drained <-chan struct{}, mayWait bool) {
 		go w.drain()
 	}
 	return w.drained, !w.isBehind
+}
+
+// Recent returns the last lines that were written. A nil Writer has none.
+func (w *Writer) Recent() string {
+	if w == nil {
+		return ""
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return string(w.recent)
 }
 
 // removeOldest returns the line that has waited longest. The caller holds mu.

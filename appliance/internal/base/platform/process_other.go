@@ -3,6 +3,8 @@
 package platform
 
 import (
+	"errors"
+	"net"
 	"os"
 	"syscall"
 )
@@ -15,3 +17,6 @@ func EndWithParent(syscall.Signal) *syscall.SysProcAttr { return nil }
 
 // EndWithParentOnly is EndWithParent.
 func EndWithParentOnly(syscall.Signal) *syscall.SysProcAttr { return nil }
+
+// FindPeerUID needs Linux.
+func FindPeerUID(net.Conn) (uint32, error) { return 0, errors.ErrUnsupported }

@@ -20,9 +20,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/appliance/internal/base/platform"
+	"strongroom.internal/appliance/internal/base/redact"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/datadir"
@@ -155,7 +157,7 @@ func (n *Node) newAPIServer() (*api.Server, error) {
 	handler, err := api.New(api.Config{
 		Node: n.node, TrustDomain: n.Identity.TrustDomain, ApprovalKey: string(approvalKey), Log: n.log.Named("api"),
 		MaxInFlight: n.config.Limits.RequestsInFlight, MaxWrong: n.config.Limits.WrongCodes, Image: os.Getenv(nodereport.ImageVariable),
-		Registry: newRegistry(),
+		Registry: newRegistry(), Diagnose: n.diagnose,
 	})
 	if err != nil {
 		return nil, err
@@ -174,6 +176,13 @@ func (n *Node) newAPIServer() (*api.Server, error) {
 	return server, nil
 }
 
+// diagnose returns the node's part of a support bundle.
+func (n *Node) diagnose() wire.Diagnostics {
+	return wire.Diagnostics{
+		Config: redact.URLs(string(n.config.Text())), Log: redact.Log(logqueue.OfProcess().Recent()),
+	}
+}
+
 // run serves until ctx ends or a part fails, and ends the parts in order: the lead goes to another node while this one
 // still answers, then the API finishes what it has, then upkeep stops. The engine and the module are closed by Serve.
 func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotifier) error {
@@ -188,6 +197,7 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	}
 	endTasks := n.startTasks(working, server.API, system)
 	defer endTasks()
+	defer n.serveLocally(server.API.Local())()
 	apiEnded := make(chan struct{})
 	group.Go(func() error {
 		defer close(apiEnded)

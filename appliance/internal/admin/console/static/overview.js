@@ -98,6 +98,21 @@ function recoverySection(r) {
     }));
 }
 
+const connectorColours = { ready: "good", "not ready": "bad", silent: "bad", "not checked": "warn" };
+
+/**
+ * connectorSection shows what each connector has last reported. A connector's own words are only ever text.
+ * @param {any[]} connectors the field connectors of the status
+ */
+function connectorSection(connectors) {
+  return section("Connectors", table("Connectors", connectors, {
+    Client: (c) => [h("strong", {}, c.client.split("/").at(-1)), quiet(c.client)],
+    Kind: (c) => c.kind ?? "–",
+    State: (c) => [tag(connectorColours[c.state], c.state), c.problem && quiet(c.problem)],
+    "Last report": (c) => (c.heard_at ? moment(c.heard_at) : "never"),
+  }));
+}
+
 async function load() {
   const { status, troubles = [], counts } = await ask("overview"); // first, because its error says what to do
   const cluster = await ask("cluster");
@@ -132,6 +147,7 @@ async function load() {
       "Backup age": own((n) => n.backup_age ?? "no schedule"),
       Release: own((n) => n.version),
     }), quiet(`Wrapping key: version ${status.wrapping_key.active}. Feature level: ${status.feature_level}.`)),
+    status.connectors && connectorSection(status.connectors),
     status.recovery && recoverySection(status.recovery),
   );
 }
