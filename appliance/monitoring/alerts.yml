@@ -330,6 +330,13 @@ groups:
         annotations:
           summary: The first CA certificate expires within 90 days. Nodes and Go clients need no help.
           runbook: Run `strongroom client renew` for each client whose authority.pem has only one certificate. See "Certificates" in nodes.md.
+      - alert: StrongroomSealAtRisk
+        expr: max by (job, instance) (strongroom_troubles{cause="seal-at-risk"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An update has changed a node's Secure Boot state, so its sealed PIN may not open at the next boot.
+          runbook: Reboot one node at a time, with your copy of its PIN at hand. See "Seal the PIN" in hardening.md.
       - alert: StrongroomClientKeyEnds
         expr: max by (job) (strongroom_troubles{cause="client-key-ends"}) > 0
         for: 1h

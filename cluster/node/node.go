@@ -91,6 +91,8 @@ type Node struct {
 	// FindPINFileInClear returns the path of the module's PIN, unless that is sealed. Set it before the node serves, or never.
 	// An error means that it can't tell.
 	FindPINFileInClear func() (string, error)
+	// BootChanges names the parts of the Secure Boot state that have changed since the boot of a node with a sealed PIN.
+	BootChanges atomic.Pointer[[]string]
 	// LacksPIN says that the module is a TPM whose keys work without a PIN. Set it before the node serves, or never.
 	LacksPIN bool
 	// ListRestoreConflicts describes the nodes that run on the other side of a rejected restore. Set it before the node

@@ -47,6 +47,7 @@ type facts struct {
 	unsigned      time.Time // of the first entry of the log that has no checkpoint; zero: there is none
 	authorityEnds time.Time
 	machineFaults []string
+	bootChanges   []string
 
 	restoreConflicts []string
 	logDamage        error
@@ -72,6 +73,9 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	}
 	if faults := m.machineFaults.Load(); faults != nil {
 		f.machineFaults = *faults
+	}
+	if changes := m.node.BootChanges.Load(); changes != nil {
+		f.bootChanges = *changes
 	}
 	if list := m.node.ListRestoreConflicts; list != nil {
 		f.restoreConflicts = list()

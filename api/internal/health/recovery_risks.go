@@ -173,7 +173,7 @@ func checkNodeHasPIN(f *recoveryFacts) []wire.Trouble {
 	})
 }
 
-// checkPINIsSealed names the setting and not its path, so that the status can merge the warnings of several nodes.
+// checkPINIsSealed is for an HSM. It names the setting and not its path, so that the status can merge the warnings of several nodes.
 func checkPINIsSealed(f *recoveryFacts) []wire.Trouble {
 	if f.pinFileError != nil {
 		return warnIf(true, wire.Trouble{
@@ -187,6 +187,6 @@ func checkPINIsSealed(f *recoveryFacts) []wire.Trouble {
 		Fix: "Run `strongroom module seal-pin --secure-boot` on the node. " +
 			`For signed images, see "Seal the PIN" in hardening.md.`,
 		Text: "node " + f.node + ": the PIN is in clear in module.pin_file, " +
-			"so a thief of the machine can use its keys, and open backups",
+			"so a thief of its disk who reaches the HSM can use its keys, and open backups",
 	})
 }

@@ -46,6 +46,7 @@ var troubleRules = []struct {
 	{cause: "clock-off", find: checkClockOffset},
 	{cause: "clock-steps", find: checkClockSteps},
 	{cause: "machine-fault", find: findMachineFaults},
+	{cause: "seal-at-risk", find: checkSealOpensAtNextBoot},
 	{cause: "upkeep-fails", find: findUpkeepFailures},
 	{cause: "restore-conflict", find: findRestoreConflicts},
 	{cause: "guessing", find: checkGuessing},

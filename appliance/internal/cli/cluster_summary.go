@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -110,6 +111,23 @@ func (s *clusterStatus) listUncheckedConnectors() []string {
 		return []string{"not checked: the connectors, until all nodes are upgraded"}
 	}
 	return nil
+}
+
+// listTheftNotes says what protects the TPM nodes that run the package. No node can tell whether its disk needs a secret.
+func (s *clusterStatus) listTheftNotes() []string {
+	var names []string
+	for _, n := range s.Nodes {
+		hasTPM := slices.ContainsFunc(n.ownView.Nodes, func(m wire.Node) bool { return m.ID == n.ID && m.Module == config.TPM })
+		if hasTPM && n.Image == "" {
+			names = append(names, n.ID)
+		}
+	}
+
+	if names == nil {
+		return nil
+	}
+	return []string{"not checked: whether a thief of " + strings.Join(names, ", ") + " could use the keys in its TPM. " +
+		`A disk that needs a secret to boot prevents that, and so does the image. See "Protect a stolen node" in hardening.md`}
 }
 
 // listSteps returns what to do: the problems, worst first, and then the proposals that wait.

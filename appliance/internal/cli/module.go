@@ -170,8 +170,9 @@ one, so after a signed update you needn't seal the PIN again. The [boot] section
 
 Secure Boot must be on, unless the approvals cover PCR 4 (the boot loader). Otherwise other systems could read the PIN.
 
-With a distribution's kernel, add --secure-boot. That is weaker: any system that boots with the same Secure Boot state
-gets the PIN. It needs the package's services. It reads the PIN from your copy, seals it, restarts the node with it in
+With a distribution's kernel, add --secure-boot. That keeps an HSM's PIN from a thief of the disk or of its copies. It doesn't
+stop a thief of the machine, because any system that boots with the same Secure Boot state gets the PIN. So don't use it if
+the keys are in the TPM. It needs the package's services. It reads the PIN from your copy, seals it, restarts the node with it in
 its turn, and only then replaces the plain file. If a step fails, it undoes the others. Run it again when an update has
 changed the Secure Boot state.`,
 		Example: "  strongroom module seal-pin --config n1.toml\n  strongroom module seal-pin --secure-boot",

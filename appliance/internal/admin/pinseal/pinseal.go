@@ -27,6 +27,7 @@ import (
 const updatesNotice = "keep the copy. The node won't start without it after a change of the Secure Boot state:\n" +
 	"  - an update of the firmware's keys or revocation list (PK, KEK, db or dbx), which fwupd can install\n" +
 	"  - some updates of the firmware, shim or GRUB, or a kernel that another key has signed\n" +
+	"  - booting a newer rescue stick once, or an update of systemd\n" +
 	"  - turning Secure Boot off, or clearing or replacing the TPM\n" +
 	"Then run this command again. Ordinary updates of the kernel and of Strongroom need nothing. " +
 	"Update and reboot one node at a time"
@@ -55,6 +56,10 @@ func Run(ctx context.Context, t *term.Terminal, configPath string) error {
 
 	if _, err := os.Stat(cfg.Boot.Approvals); err == nil {
 		t.Warn("this machine has booted a signed image. Without --secure-boot, only your images would get the PIN")
+	}
+	if cfg.Module.Kind == config.TPM {
+		t.Warn("this seal doesn't stop a thief of the machine: a root shell from the boot menu gets the PIN too. " +
+			`See "Protect a stolen node" in hardening.md`)
 	}
 	pin, err := askForCopy(t, cfg)
 	if err != nil {
@@ -86,7 +91,8 @@ func checkMachine(cfg *config.Config) error {
 		return fmt.Errorf("--secure-boot needs root, systemd, and a node whose module runs as the service "+
 			"strongroom-module with %s, as `strongroom setup` arranges", datadir.DefaultConfig)
 	case !config.IsSecureBootOn():
-		return errors.New("this machine has started without Secure Boot, so any system that a thief boots could " +
+		return errors.New("this machine has started without Secure Boot, in setup mode, or without shim's validation, " +
+			"so any system that a thief boots could " +
 			"unseal the PIN. Turn Secure Boot on in the firmware menu, and run this command again")
 	case cfg.Module.PINFile == "":
 		return errors.New("module.pin_file isn't set, so there is no PIN to seal")

@@ -84,7 +84,10 @@ func TestDrillNamesWhatWouldStopARestore(t *testing.T) {
 		x.holdCeremony()
 		drill(first, monday).succeeds()
 		x.wantVerdict("not proved", "the keys have changed")
-		wantMatch(x.t, x.awaitVoters(1), `(?s)second safe "\S*safe-1" .* lacks the present keys.*PIN is in clear`)
+		wantMatch(x.t, x.awaitVoters(1), `(?s)second safe "\S*safe-1" .* lacks the present keys`)
+		if isWarned := strings.Contains(x.awaitVoters(1), "PIN is in clear"); isWarned != (x.hardware == tokens) {
+			x.t.Errorf("the status warns of the PIN: %t", isWarned)
+		}
 		drill(second, l.makeBackup().file).fails("this safe is too old: the backup needs version 2")
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/rsa"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/google/go-tpm/tpm2/transport"
 
@@ -97,11 +96,4 @@ func (c *Config) withBootApprovals(fn func(transport.TPM, boot.Approvals) error)
 		return err
 	}
 	return c.withBootTPM(func(t transport.TPM) error { return fn(t, approvals) })
-}
-
-// IsSecureBootOn says whether the firmware of this machine starts only what was signed. Linux puts four bytes before
-// the value.
-func IsSecureBootOn() bool {
-	value, err := os.ReadFile("/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
-	return err == nil && len(value) == 5 && value[4] == 1
 }

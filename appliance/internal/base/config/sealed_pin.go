@@ -178,3 +178,9 @@ func (c *Config) findPINFileOwner(path string) (uid, gid int, isKnown bool) {
 	uid, err := strconv.Atoi(c.moduleUserID())
 	return uid, unchanged, err == nil
 }
+
+// HasSealedPIN reports whether the PIN is known to be sealed, by this program or by systemd. It reads no PIN.
+func (c *Config) HasSealedPIN() bool {
+	inClear, err := c.FindPINFileInClear()
+	return c.Module.PINFile != "" && inClear == "" && err == nil
+}

@@ -192,7 +192,9 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	defer stopServing()
 	defer stopWorking()
 	if os.Getenv(nodereport.ImageVariable) == "" { // the image keeps the PIN on an encrypted disk
-		n.node.FindPINFileInClear = n.config.FindPINFileInClear
+		if n.config.Module.Kind != config.TPM { // a TPM's PIN is of use only with the machine, whose thief can unseal it
+			n.node.FindPINFileInClear = n.config.FindPINFileInClear
+		}
 		n.node.LacksPIN = n.config.Module.Kind == config.TPM && n.config.Module.PINFile == ""
 	}
 	endTasks := n.startTasks(working, server.API, system)
@@ -245,6 +247,8 @@ func (n *Node) startTasks(ctx context.Context, handler *api.API, system *systemd
 	}
 	if os.Getenv(nodereport.ImageVariable) != "" {
 		tasks.Go(func() { n.writeReports(ctx, handler) })
+	} else {
+		tasks.Go(func() { n.watchSealedPIN(ctx) })
 	}
 	checkJournal := func(context.Context) error { return logqueue.OfProcess().Check() }
 	tasks.Go(func() {
