@@ -62,6 +62,7 @@ func (r *Rack) operatorFlags(name string) []string {
 // operator's machine.
 func (r *Rack) createByPairing(ctx context.Context, chassis []*Chassis) error {
 	command := []string{"cluster", "create", "--trust-domain", r.trustDomain, "--safe-kind", "tpm", "--safe-tpm", r.Safe.chip.socketPath()}
+	command = append(command, r.listCustodyFlags(ctx)...)
 	for _, name := range Operators {
 		code, err := r.Run(ctx, "", append([]string{"operators", "key", name, "--no-passphrase"}, r.operatorFlags(name)...)...)
 		if err != nil {
@@ -73,6 +74,15 @@ func (r *Rack) createByPairing(ctx context.Context, chassis []*Chassis) error {
 		return fmt.Errorf("creating the cluster: %w", err)
 	}
 	return r.connectOperators(ctx)
+}
+
+// listCustodyFlags says that the rack has both the safe and its secrets, unless the program is too old for that flag.
+func (r *Rack) listCustodyFlags(ctx context.Context) []string {
+	const flag = "--single-custodian"
+	if help, _ := r.Run(ctx, "", "cluster", "create", "--help"); !strings.Contains(help, flag) {
+		return nil
+	}
+	return []string{flag}
 }
 
 // restoreByPairing restores backups on a new chassis, and leaves it off. args are those of `strongroom restore`: backups, and flags.

@@ -85,9 +85,13 @@ type KnownSafe struct {
 	Key string `json:"key"`
 	// Whether the nodes take keys from it.
 	Approved bool `json:"approved"`
-	// Whether it has each version in use, knows the present operators and the last restore, and no drill has found
-	// a fault in it.
+	// Whether it has each version in use, knows the present operators and the last restore, has today's secrets,
+	// and no drill has found a fault in it.
 	Current bool `json:"current"`
+	// The operator who has its folder. Absent if nobody was named.
+	Keeper string `json:"keeper,omitzero" example:"alice"`
+	// The operator who knows its secrets. Absent if nobody was named.
+	SecretHolder string `json:"secret_holder,omitzero" example:"bob"`
 	// Its versions of the wrapping key.
 	Versions []uint32 `json:"versions"`
 }
@@ -98,6 +102,8 @@ type SafeStatements struct {
 	Keys []byte `json:"keys" maxLength:"32768"`
 	// The list of what each safe has signed about itself, as CBOR.
 	Statements []byte `json:"statements" maxLength:"65536"`
+	// Who has each safe, as the safes have signed it, in CBOR. It needs feature level 10.
+	Custody []byte `json:"custody,omitzero" maxLength:"16384"`
 }
 
 // SafeHistory is what a safe needs to catch up with the cluster.

@@ -29,7 +29,16 @@ type Policy struct {
 	logs      []logKey
 	witnesses map[string]note.Verifier
 	groups    map[string]witnessGroup
-	quorum    string // "none", or a name of the two
+	quorum    string    // "none", or a name of the two
+	others    []*Policy // see Or
+}
+
+// Or returns a policy that also accepts what one of some others accepts, such as that from before a restore. Each keeps
+// its own quorum, so signatures for two of them don't add up.
+func (p *Policy) Or(others ...*Policy) *Policy {
+	either := *p
+	either.others = slices.Concat(p.others, others)
+	return &either
 }
 
 type logKey struct {
@@ -190,6 +199,20 @@ func (h SignedHead) Tree() string { return h.Origin[strings.LastIndexByte(h.Orig
 // wrong refuses the whole checkpoint, with a *note.InvalidSignatureError; signatures of unknown keys are ignored (C2SP
 // signed-note).
 func (p *Policy) Open(checkpoint []byte) (SignedHead, error) {
+	head, err := p.openWithOwnKeys(checkpoint)
+	if _, isForged := errors.AsType[*note.InvalidSignatureError](err); err == nil || isForged {
+		return head, err
+	}
+
+	for _, other := range p.others {
+		if head, refusal := other.Open(checkpoint); refusal == nil {
+			return head, nil
+		}
+	}
+	return head, err
+}
+
+func (p *Policy) openWithOwnKeys(checkpoint []byte) (SignedHead, error) {
 	refuse := func(format string, args ...any) (SignedHead, error) {
 		return SignedHead{}, fmt.Errorf("%w: %s", ErrCheckpoint, fmt.Sprintf(format, args...))
 	}
@@ -205,7 +228,7 @@ func (p *Policy) Open(checkpoint []byte) (SignedHead, error) {
 	if _, unknown := errors.AsType[*note.UnverifiedNoteError](err); unknown {
 		return SignedHead{}, fmt.Errorf("%w: %w: no key of the policy has signed it. It is forged, or the cluster has other nodes now. "+
 			"If they were replaced, use the policy file that `verify --follow` writes. "+
-			"If operators confirm a restore, see \"After a disaster\" in audit.md", ErrCheckpoint, err)
+			"If operators confirm a restore, give --policy twice: see \"After a disaster\" in audit.md", ErrCheckpoint, err)
 	}
 	if err != nil {
 		return SignedHead{}, fmt.Errorf("%w: %w", ErrCheckpoint, err)

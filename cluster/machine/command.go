@@ -73,10 +73,11 @@ type Command struct {
 
 	SetImage *SetImage `cbor:"150,keyasint,omitempty"`
 
-	ReportSafe  *SafeStatement `cbor:"160,keyasint,omitempty"`
-	StoreBackup *BackupReceipt `cbor:"161,keyasint,omitempty"`
-	Drill       *Drill         `cbor:"162,keyasint,omitempty"`
-	UseBackup   *BackupUse     `cbor:"200,keyasint,omitempty"`
+	ReportSafe    *SafeStatement `cbor:"160,keyasint,omitempty"`
+	StoreBackup   *BackupReceipt `cbor:"161,keyasint,omitempty"`
+	Drill         *Drill         `cbor:"162,keyasint,omitempty"`
+	ReportCustody *Custody       `cbor:"231,keyasint,omitempty"`
+	UseBackup     *BackupUse     `cbor:"200,keyasint,omitempty"`
 
 	SetRecoveryRecipient *RecoveryRecipient `cbor:"180,keyasint,omitempty"`
 	ReportRecoveryKey    *NodeRecoveryKey   `cbor:"181,keyasint,omitempty"`
@@ -144,7 +145,7 @@ func (c *Command) kinds() []kind {
 		kindOrNil(c.StopFormer), kindOrNil(c.ResumeFormer), kindOrNil(c.SetRecoveryRecipient), kindOrNil(c.ReportRecoveryKey),
 		kindOrNil(c.Certify), kindOrNil(c.Install), kindOrNil(c.SetWitnesses), kindOrNil(c.SetRetention), kindOrNil(c.Archive), kindOrNil(c.Prune),
 		kindOrNil(c.StartDeleting), kindOrNil(c.StopDeleting), kindOrNil(c.RecordCopy), kindOrNil(c.Expire),
-		kindOrNil(c.ReportCopy), kindOrNil(c.KeepCopiesFrom),
+		kindOrNil(c.ReportCustody), kindOrNil(c.ReportCopy), kindOrNil(c.KeepCopiesFrom),
 		kindOrNil(c.SetWebhook), kindOrNil(c.PublishDay), kindOrNil(c.DestroyDay), kindOrNil(c.Reseal), kindOrNil(c.Refuse),
 		kindOrNil(c.Remark), kindOrNil(c.Propose), kindOrNil(c.Decide), kindOrNil(c.SetRoster), kindOrNil(c.ApproveNode), kindOrNil(c.AdmitClient),
 		kindOrNil(c.RenewClient), kindOrNil(c.SuspendClient), kindOrNil(c.SuspendTenant), kindOrNil(c.Deliver),

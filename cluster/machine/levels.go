@@ -44,7 +44,7 @@ import (
 //	   A trusted browser's token is a MAC under the pepper. Access rules bind every client that isn't exempt.
 //	   Phones can be imported without two-step verification.
 //	   A change of the operators needs signatures of those who stay. A drill says where its backup came from.
-//	   Connectors report their readiness, and a monitor's key reads the status.
+//	   Connectors report their readiness, and a monitor's key reads the status. Safes name their custodians.
 //	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
 //
 // Only a test changes it, to have the program of the last release.

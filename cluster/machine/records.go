@@ -21,6 +21,7 @@ const (
 	clockRecord   = "c/clock"
 	epochRecord   = "c/epoch"
 	safesRecord   = "c/safes"
+	custodyRecord = "c/custody"
 	drillsRecord  = "c/drills"
 	formerRecord  = "c/former"
 	resumedRecord = "c/resumed"

@@ -37,6 +37,23 @@ func (n *Node) ReportSafes(ctx context.Context, actor string, keys []hsm.KeyChec
 	return nil
 }
 
+// ReportCustody records those records of who has a safe that are news.
+func (n *Node) ReportCustody(ctx context.Context, actor string, all []machine.Custody) error {
+	for _, q := range all {
+		if err := n.Sync(ctx); err != nil {
+			return err
+		}
+		outcome, err := View(n, q.Outcome)
+		if err == nil && outcome == account.Done {
+			_, _, err = n.ProposeCluster(ctx, machine.Command{Actor: actor, ReportCustody: &q})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // findDifferentKey returns a key that has different values in two modules, or nil if there is none.
 func findDifferentKey(own, others []hsm.KeyCheck) *hsm.KeyCheck {
 	for _, mine := range own {

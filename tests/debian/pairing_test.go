@@ -186,7 +186,7 @@ func (c *company) createCluster() {
 	pair, makeKey, create, connect := steps[1], steps[2], steps[3], steps[4]
 	waiting := c.pairThreeServers(pair)
 	for _, operator := range []*person{c.alice, c.bob, c.carol} {
-		terminal := operator.start(strings.ReplaceAll(makeKey, "alice", operator.user))
+		terminal := operator.start(strings.ReplaceAll(makeKey, "bob", operator.user))
 		c.codes[strings.ToUpper(operator.user)] = terminal.AwaitCode("sroperator1")
 		rig.Check(c.t, terminal.Wait())
 	}

@@ -129,19 +129,20 @@ func stranded(t *testing.T, r *rig.Rack, c *firmwaresim.Chassis) {
 }
 
 // joined has the auditor's program verify the whole log, from before and after the disaster, with a checkpoint of which the last
-// entries are lost. The policy has the keys of both, as the manual for auditors says.
+// entries are lost. It gives both policies, as the manual for auditors says.
 func joined(t *testing.T, r *rig.Rack, before string, old audit.SignedHead, checkpoint string) {
 	t.Helper()
 	l, err := r.Auditor(t).GetLog(t.Context())
 	rig.Check(t, err)
-	policy := joinPolicies(before, l.Policy)
-	both, out := filepath.Join(t.TempDir(), "policy"), filepath.Join(t.TempDir(), "log")
-	rig.Check(t, os.WriteFile(both, []byte(policy), 0o600))
+	dir := t.TempDir()
+	oldPolicy, newPolicy := rig.Write(t, dir+"/old.policy", before), rig.Write(t, dir+"/new.policy", l.Policy)
+	out := filepath.Join(dir, "log")
 	auditor, err := r.IssueClient(t.Context(), "auditor", "", "test")
 	rig.Check(t, err)
 	_, err = r.RunAs(t.Context(), auditor, "", "audit", "export", "--out", out, "--since", checkpoint)
 	rig.Check(t, err)
-	report, err := r.Run(t.Context(), "", "audit", "verify", out, "--policy", both, "--since", checkpoint)
+	report, err := r.Run(t.Context(), "", "audit", "verify", out,
+		"--policy", oldPolicy, "--policy", newPolicy, "--since", checkpoint)
 	if err == nil || !strings.Contains(err.Error(), "exit status 3") {
 		t.Errorf("verifying a log with lost entries: %v", err)
 	}

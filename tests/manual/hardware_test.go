@@ -25,7 +25,7 @@ func copySafe(r *reader) {
 	rig.Check(r.t, err)
 	r.write("answers", strings.Join([]string{strings.TrimSpace(string(firstOfficerPIN)), "1", userPIN, officerPIN, ""}, "\n"))
 	r.shell("mkdir -p media/stick")
-	r.replace("key copy", "key copy <answers")
+	r.replace("key copy", "key copy --single-custodian <answers")
 	r.follow("block:copy-safe")
 	r.expect(r.read("media/stick/safe/safe.toml"), "another-safe")
 	r.shell("cmp media/stick/safe/operators.json " + r.desk.Path("operators.json"))

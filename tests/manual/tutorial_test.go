@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,21 +65,24 @@ func TestTutorialLeadsFromTheDirectoryToTheVPN(t *testing.T) {
 func (c *company) followTutorial(t *testing.T) int {
 	commands := codeblock.Commands(t, "block:tutorial-describe", "block:tutorial-propose", "block:tutorial-start",
 		"block:tutorial-secrets", "block:tutorial-officers")
-	dialogues, said := [][]rig.Exchange{append(passwords, signing), nil, {signing}}, "" // of the three runs of apply
+	var applying *rig.Terminal
+	var said string
 	for _, line := range commands {
 		switch {
 		case line == "editor company.toml":
 			c.fillInExample(t)
-		case line == plan:
-			c.requireNoChange(t, func() { said = rig.Converse(t, c.command(t, line+"; [ $? = 5 ]"), passwords...) })
+		case strings.HasPrefix(line, "strongroom connect apply --wait"):
+			c.requireNoChange(t, func() { said = rig.Converse(t, c.command(t, plan+"; [ $? = 5 ]"), passwords...) })
 			requireNoSecret(t, said)
+			applying = c.applyUntilItWaits(t, line)
 		case line == "strongroom connect apply":
-			if len(dialogues) == 1 {
-				c.enrolOfficers(t)
-			} else if c.units.countStarts() > 0 {
-				t.Fatal("a service was started before the approval")
-			}
-			said, dialogues = rig.Converse(t, c.command(t, line), dialogues[0]...), dialogues[1:]
+			c.enrolOfficers(t)
+			said = rig.Converse(t, c.command(t, line), signing)
+			requireNoSecret(t, said)
+		case strings.HasPrefix(line, "strongroom proposal approve") && applying != nil:
+			c.approve(t, applying.Shown())
+			rig.Check(t, applying.Wait())
+			said, applying = applying.Shown(), nil
 			requireNoSecret(t, said)
 		case strings.HasPrefix(line, "strongroom proposal approve"):
 			c.approve(t, said)
@@ -92,6 +96,31 @@ func (c *company) followTutorial(t *testing.T) int {
 		}
 	}
 	return len(commands)
+}
+
+// applyUntilItWaits answers each question once, and returns the command when it waits for the approval.
+func (c *company) applyUntilItWaits(t *testing.T, line string) *rig.Terminal {
+	dialogue := append(slices.Clone(passwords), signing)
+	applying := rig.StartInTerminal(t, c.command(t, line), func(prompt string) (string, bool) {
+		isPrompt := strings.HasSuffix(prompt, ": ") || strings.HasSuffix(prompt, "? ")
+		if !isPrompt || len(dialogue) == 0 || !strings.HasPrefix(prompt, dialogue[0].Prompt) {
+			return "", false
+		}
+		answer := dialogue[0].Answer
+		dialogue = dialogue[1:]
+		return answer, true
+	})
+
+	rig.Eventually(t, func(context.Context) error {
+		if shown := applying.Shown(); !strings.Contains(shown, "waiting for the approval") {
+			return fmt.Errorf("apply doesn't wait:\n%s", shown)
+		}
+		return nil
+	})
+	if c.units.countStarts() > 0 {
+		t.Fatal("a service was started before the approval")
+	}
+	return applying
 }
 
 // fillInExample puts this company's addresses into the file that the tutorial shows.

@@ -84,8 +84,15 @@ var StateKey = regexp.MustCompile(`([A-Z2-7]{5}-){5}[A-Z2-7]`)
 
 var offer = regexp.MustCompile(`^Make a (second safe|backup, and run the drill) now\. yes, no\? $`)
 
-// answerAboutSafe types the newest state key on the screen back, and declines the further steps that a command offers.
+// custodian matches the questions about who has a safe, and the first person whom they offer.
+var custodian = regexp.MustCompile(`^(Who holds the safe's secrets|Who keeps the safe's|\w+, type your name)[^.]*\. (\w+).*\? $`)
+
+// answerAboutSafe names custodians, types the newest state key on the screen back, and declines
+// the further steps that a command offers.
 func answerAboutSafe(prompt, shown string) (typed string, isKnown bool) {
+	if person := custodian.FindStringSubmatch(prompt); person != nil {
+		return person[2], true
+	}
 	if prompt != "State key, as you have written it down: " {
 		return "no", offer.MatchString(prompt)
 	}

@@ -23,6 +23,7 @@ type recoveryFacts struct {
 	roster     machine.Roster
 	approved   []byte // the safe's key
 	safes      []machine.SafeStatement
+	custody    machine.CustodyRecord
 	drills     machine.DrillRecord
 	nodeKeys   machine.RecoveryKeys
 	scheduled  *node.LastBackup // nil: this node has no schedule
@@ -53,7 +54,7 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 	}
 
 	return node.View(m.node, func(s machine.State) (*wire.DisasterRecovery, error) {
-		var errs [8]error
+		var errs [9]error
 		f.basis, errs[0] = s.RestoreBasis()
 		f.roster, _, errs[1] = s.Roster()
 		f.approved, errs[2] = s.Safe()
@@ -62,6 +63,7 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 		f.nodeKeys, errs[5] = s.RecoveryKeys()
 		f.keyUses, errs[6] = ListKeyUses(s)
 		f.hasWriterOffNodes, errs[7] = s.HasWriterOffNodes()
+		f.custody, errs[8] = s.CustodyRecord()
 		return f.describeRecovery(), errors.Join(errs[:]...)
 	})
 }
@@ -83,7 +85,9 @@ func (f *recoveryFacts) describeRecovery() *wire.DisasterRecovery {
 		r.LastDrill.ReadOtherPlace = f.describeOtherSource() != ""
 	}
 	for _, s := range f.safes {
+		custodians := f.findCustodians(s.Safe)
 		r.Safes = append(r.Safes, wire.KnownSafe{
+			Keeper: custodians.Keeper, SecretHolder: custodians.Holder,
 			Name: s.Name, Key: abbreviateKey(s.Safe), Approved: bytes.Equal(s.Safe, f.approved),
 			Current:  f.describeLag(&s) == "" && f.drills.FindFault(s.Safe) == machine.NoSafeFault,
 			Versions: s.Versions(),

@@ -16,6 +16,7 @@ var riskRules = []struct {
 }{
 	{"backup-on-nodes", checkBackupIsOffNodes},
 	{"safe-outdated", checkApprovedSafe},
+	{"custodian-left", checkCustodians},
 	{"no-second-safe", checkSecondSafe},
 	{"no-spare-operator", checkSpareOperator},
 	{"operator-key-unused", checkOperatorKeysAreUsed},
@@ -84,7 +85,7 @@ func (f *recoveryFacts) describeLag(s *machine.SafeStatement) string {
 	case f.nodeKeys.IsRecipientMissingFrom(s.Recipients):
 		return "can't give the nodes' recovery keys, because its recovery.json is missing or old"
 	}
-	return ""
+	return f.describeOldSecrets(s.Safe)
 }
 
 // safeFaultTexts end a sentence that begins with a safe's name.

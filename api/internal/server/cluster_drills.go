@@ -25,7 +25,15 @@ func (a *API) reportSafes(ctx context.Context, c *call, r *wire.SafeStatements) 
 			fmt.Sprintf("must be the signed statements of at most %d safes", machine.MaxSafes))
 	}
 
-	return none{}, a.node.ReportSafes(ctx, c.Identity, keys, statements)
+	var custody []machine.Custody
+	if len(r.Custody) > 0 && (machine.Decode(r.Custody, &custody) != nil || len(custody) > machine.MaxSafes) {
+		return none{}, invalidField("custody", fmt.Sprintf("must be the signed records of at most %d safes", machine.MaxSafes))
+	}
+
+	if err := a.node.ReportSafes(ctx, c.Identity, keys, statements); err != nil {
+		return none{}, err
+	}
+	return none{}, a.node.ReportCustody(ctx, c.Identity, custody)
 }
 
 func (a *API) getSafeHistory(ctx context.Context, _ *call, _ *none) (*wire.SafeHistory, error) {

@@ -105,7 +105,8 @@ Exit code 3: the export is incomplete. Exit code 4: the export or receipt is wro
 		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	output := root.PersistentFlags().String("output", "text", "Format of what verify and receipt print: text or json")
-	policy := root.PersistentFlags().String("policy", "", "File with the keys that you trust (C2SP tlog-policy); required")
+	policy, earlier := new(string), new([]string)
+	root.PersistentFlags().Var(export.PolicyFlag{Last: policy, Earlier: earlier}, "policy", export.PolicyHelp+"; required")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		switch {
 		case *output != "text" && *output != "json":
@@ -123,6 +124,7 @@ Exit code 3: the export is incomplete. Exit code 4: the export or receipt is wro
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			v.Path, v.Policy, v.JSON = args[0], *policy, *output == "json"
+			v.EarlierPolicies = *earlier
 			return v.Run(c.Context(), stdout, export.Progress(say))
 		},
 	}
@@ -134,7 +136,9 @@ Exit code 3: the export is incomplete. Exit code 4: the export or receipt is wro
 		Short: "Verify a receipt, and show its entry",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return export.ReceiptCommand{Path: args[0], Policy: *policy, JSON: *output == "json"}.Run(stdout)
+			return export.ReceiptCommand{
+				Path: args[0], Policy: *policy, EarlierPolicies: *earlier, JSON: *output == "json",
+			}.Run(stdout)
 		},
 	}
 	r := &auditreport.Command{Say: say}
@@ -148,6 +152,7 @@ Exit code 3: the export is incomplete. Exit code 4: the export or receipt is wro
 	report.PreRunE = func(*cobra.Command, []string) error { return r.CheckFlags() }
 	report.RunE = func(c *cobra.Command, args []string) error {
 		r.Export, r.MoreExports, r.Policy = args[0], args[1:], *policy
+		r.EarlierPolicies = *earlier
 		return r.Run(c.Context())
 	}
 	root.AddCommand(verify, report, receipt)

@@ -23,6 +23,7 @@ type Command struct {
 	Export, Policy, Out    string   // paths
 	Names, Since, Follow   string   // paths; empty: none
 	MoreExports, MoreNames []string // further paths like Export and Names
+	EarlierPolicies        []string // see export.TrustFiles
 	Filter                 Filter
 	MaxAge                 string                           // see export.ParseMaxAge
 	Say                    func(format string, args ...any) // gets the progress and the verdict
@@ -160,7 +161,9 @@ func (c *Command) newWriter(out io.Writer, names *people) (writer, error) {
 
 // readInputs reads all files but the exports.
 func (c *Command) readInputs(ctx context.Context, opened *export.Series) (*export.Trust, *people, error) {
-	trust, err := opened.ReadTrust(export.TrustFiles{Policy: c.Policy, Since: c.Since, Follow: c.Follow})
+	trust, err := opened.ReadTrust(export.TrustFiles{
+		Policy: c.Policy, Since: c.Since, Follow: c.Follow, EarlierPolicies: c.EarlierPolicies,
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -178,7 +181,7 @@ func (c *Command) verifyAndWrite(ctx context.Context, out io.Writer) (*verdict, 
 	if err != nil {
 		return nil, err
 	}
-	v, options := &verdict{Command: c, policyText: trust.PolicyText}, trust.Options
+	v, options := &verdict{Command: c, policyText: trust.EarlierText + trust.PolicyText}, trust.Options
 	isSelected, err := c.Filter.newMatcher(names)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,13 @@ need no network; the small program strongroom-verify has them too.`,
 	return c
 }
 
+// addRepeatablePolicyFlag is addPolicyFlag for a command that also reads what was signed before a restore.
+func addRepeatablePolicyFlag(c *cobra.Command, files export.PolicyFlag) {
+	c.Flags().Var(files, "policy", export.PolicyHelp)
+	_ = c.MarkFlagRequired("policy")
+	_ = c.MarkFlagFilename("policy")
+}
+
 // addPolicyFlag adds the flag for the keys that an auditor trusts.
 func addPolicyFlag(c *cobra.Command, path *string) {
 	c.Flags().StringVar(path, "policy", "",
@@ -70,7 +77,7 @@ func newAuditVerifyCommand(o *connection) *cobra.Command {
 			return withVerdictExit(v.Run(c.Context(), o.Out, export.Progress(o.Say)))
 		},
 	}
-	addPolicyFlag(c, &v.Policy)
+	addRepeatablePolicyFlag(c, export.PolicyFlag{Last: &v.Policy, Earlier: &v.EarlierPolicies})
 	v.DefineOptions(c.Flags().StringVar)
 	c.Flags().Bool("require-complete", false, export.RequireCompleteHelp)
 	return c
@@ -102,7 +109,7 @@ func newAuditReportCommand(o *connection) *cobra.Command {
 		r.Export, r.MoreExports, r.Say = args[0], args[1:], o.Say
 		return withVerdictExit(r.Run(c.Context()))
 	}
-	addPolicyFlag(c, &r.Policy)
+	addRepeatablePolicyFlag(c, export.PolicyFlag{Last: &r.Policy, Earlier: &r.EarlierPolicies})
 	return c
 }
 
@@ -118,7 +125,7 @@ func newAuditReceiptCommand(o *connection) *cobra.Command {
 			return withRefusedExit(v.Run(o.Out))
 		},
 	}
-	addPolicyFlag(c, &v.Policy)
+	addRepeatablePolicyFlag(c, export.PolicyFlag{Last: &v.Policy, Earlier: &v.EarlierPolicies})
 	return c
 }
 

@@ -189,7 +189,7 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 
 	in.askAboutUnreachable(ctx, s)
 	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
-	s.Notes = slices.Concat(s.listBackupPlaceNotes(), s.listUncheckedConnectors(), s.listTheftNotes())
+	s.Notes = slices.Concat(s.listBackupPlaceNotes(), s.listUncheckedConnectors(), s.listTheftNotes(), s.listCustodyNotes())
 	for _, exemption := range seen.RuleExemptions {
 		s.Notes = append(s.Notes, policyfile.DescribeExemption(exemption))
 	}

@@ -118,7 +118,18 @@ func (s *clusterStatus) listPeople() []string {
 	for _, officer := range s.officersWithoutAccount {
 		people = append(people, path.Base(officer))
 	}
-	return people
+	if s.Recovery != nil {
+		for _, safe := range s.Recovery.Safes {
+			people = append(people, safe.Keeper, safe.SecretHolder)
+		}
+		for _, risk := range s.Recovery.Risks {
+			people = append(people, risk.Subject) // an operator, or a former one
+		}
+	}
+	for _, p := range s.WaitingProposals {
+		people = append(people, p.ProposedBy)
+	}
+	return slices.DeleteFunc(people, func(name string) bool { return name == "" })
 }
 
 func (b *supportBundle) addNode(ctx context.Context, in *inspector, n nodeStatus) {

@@ -105,8 +105,12 @@ func (o *connection) sayRemainingSteps(ctx context.Context, safeFolder string) {
 		o.Say("the cluster runs, and passes %s", strict)
 	}
 
-	o.Say("the drill, which tests a restore, needs the safe in %s, after the first user has enrolled. "+
-		"Keep the safe with you until then, and lock it away afterwards", safeFolder)
+	if err == nil && s.Recovery != nil && s.Recovery.Verdict == wire.VerdictProved {
+		o.Say("recovery is proved. Lock the safe in %s away, apart from its secrets", safeFolder)
+	} else {
+		o.Say("the drill, which tests a restore, needs the safe in %s. "+
+			"Keep the safe with you until then, and lock it away afterwards", safeFolder)
+	}
 }
 
 // settlingPatience is how long new nodes get to become ready, and to make their first backup.

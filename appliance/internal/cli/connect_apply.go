@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +20,7 @@ type companyCommand struct {
 	apply     company.Apply
 	export    company.Export
 	isOffline bool
+	wait      time.Duration // for the approval
 }
 
 func newConnectPlanCommand(o *connection) *cobra.Command {
@@ -44,17 +47,21 @@ Exit code 0: nothing differs. 5: something does. 78: the file is wrong. 1: a ser
 }
 
 func newConnectApplyCommand(o *connection) *cobra.Command {
-	return (&companyCommand{connection: o}).addSharedFlags(&cobra.Command{
+	x := &companyCommand{connection: o}
+	c := x.addSharedFlags(&cobra.Command{
 		Use:   "apply",
 		Short: "Apply company.toml to the servers and the tenant",
 		Long: `Run it as an operator. Through ssh, it tests the new settings, and generates any missing keys and secrets. If the
-cluster has to change, it first blocks access that the new policy must not grant. Then it opens one proposal and stops. Run it again
-after the approval: it then writes the configurations, and restarts one service at a time. After a failure, run it again too.
+cluster has to change, it first blocks access that the new policy must not grant. Then it opens one proposal. After the
+approval, it writes the configurations, and restarts one service at a time. Without --wait, it stops at the proposal: run it
+again after the approval. After a failure, run it again too.
 
 Exit code 4: it needs --open, --allow-pause or --overwrite-edits. 78: the file is wrong.
 See "Configure with company.toml" in company.md.`,
 		Example: "  strongroom connect apply\n  strongroom connect apply --secret ldap.secret=new.password",
 	})
+	c.Flags().Var(newDurationFlag(&x.wait, 0), "wait", "Time to wait for the approval, such as 8h; exits with 1 if it doesn't come")
+	return c
 }
 
 func newConnectExampleCommand(t *term.Terminal) *cobra.Command {
@@ -94,12 +101,47 @@ func (x *companyCommand) run(c *cobra.Command, _ []string) (err error) {
 	}
 	x.apply.Show = x.printLines
 	return x.runAsOperator(c, &x.apply.Operator, func() error {
+		unused := x.apply // a run keeps its findings in it
 		result, err := x.apply.Run(c.Context())
 		if err != nil {
 			return err
 		}
+		if x.wait == 0 || result.Proposal == nil || result.Proposal.State != "open" {
+			return x.printResult(result)
+		}
+
+		if err := x.awaitApproval(c.Context(), result.Proposal.ID); err != nil {
+			return err
+		}
+		x.apply = unused
+		if result, err = x.apply.Run(c.Context()); err != nil {
+			return err
+		}
 		return x.printResult(result)
 	})
+}
+
+// awaitApproval returns nil once a proposal is carried out. It outlasts nodes that don't answer.
+func (x *companyCommand) awaitApproval(ctx context.Context, id string) error {
+	x.Say("waiting for the approval of the proposal %s", id)
+	ctx, cancel := context.WithTimeout(ctx, x.wait)
+	defer cancel()
+
+	for tick := time.Tick(time.Second); ; {
+		p, err := x.apply.Cluster.GetProposal(ctx, id)
+		switch {
+		case err == nil && p.State == "done":
+			return nil
+		case err == nil && p.State != "open":
+			return term.WithExit(term.ExitRefused, fmt.Errorf("the proposal %s has ended as %s", id, p.State))
+		}
+
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return term.WithExit(term.ExitFailure, errors.New("stopped waiting. Run this command again after the approval"))
+		}
+	}
 }
 
 func (x *companyCommand) printSettings() error {

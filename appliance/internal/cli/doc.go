@@ -25,13 +25,14 @@
 //
 // Commands for operators and auditors:
 //
-//	cluster*.go      cluster status, and the troubles that it lists
+//	cluster*.go      cluster status, the troubles that it lists, and the support bundle
 //	provision.go     cluster create and cluster restore; operator.go has each operator's part
 //	labels.go        cluster acknowledge-software
 //	console.go       console, and the data of its pages
 //	proposal.go      proposal and operators; checks a proposal's text before it is signed
 //	node*.go         node; attestation.go checks what a new node has booted
 //	safe.go          ceremony, and the hidden commands that the safe runs in processes of their own
+//	safe_*.go        the second safe, and who has a safe
 //	client*.go       client
 //	tenant.go        tenant and webhook
 //	audit*.go        audit

@@ -34,6 +34,21 @@ func TestHelpListsTheRecommendedWayFirst(t *testing.T) {
 	}
 }
 
+func TestHelpOpensWithTasksThatNameCommands(t *testing.T) {
+	opening, _, _ := strings.Cut(readHelp(t, ""), "Usage:")
+	if !strings.Contains(opening, manualPath) {
+		t.Errorf("the help doesn't say where the manual is:\n%s", opening)
+	}
+
+	for _, task := range commonTasks {
+		command := regexp.MustCompile(`  +(.*)`).FindStringSubmatch(task)[1]
+		c, _, err := newRootCommand(&term.Terminal{}, "").Find(strings.Fields(command))
+		if err != nil || c.HasSubCommands() || !strings.Contains(opening, task) {
+			t.Errorf("%q names no command, or isn't shown: %v", task, err)
+		}
+	}
+}
+
 func TestHelpOfAWayByHandPointsToTheRecommendedOne(t *testing.T) {
 	for _, way := range []struct{ command, inSummary, inHelp string }{
 		{"setup", "--pair", "setup --pair"},

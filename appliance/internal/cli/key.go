@@ -11,7 +11,6 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/admin/setup"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/machine"
 )
@@ -136,12 +135,15 @@ func expectedRetirementLines(version string, lose uint32) []string {
 
 func newKeyCopyCommand(o *connection) *cobra.Command {
 	s, second := &safe.Safe{Terminal: o.Terminal}, &safe.Safe{Terminal: o.Terminal}
-	var newSafe setup.NewSafe
+	var how copyFlags
 	c := &cobra.Command{
 		Use:   "copy --safe FILE --to FILE",
 		Short: "Copy the wrapping keys to a second safe",
 		Long: `Attach both safes. Copy again after each new version of the wrapping key: only the versions missing from the second safe are
 added. Protect both safes equally. If --to names a new folder, the command creates the second safe there, of either kind.
+
+The second safe gets the first one's passphrase, and a new state key if that safe's secrets were renewed. A new one takes
+two people at a terminal, or --single-custodian.
 
 The nodes accept keys only from the safe that operators have approved. To switch to the second one, run strongroom key rotate with it.
 
@@ -149,19 +151,21 @@ In a cluster of an earlier release, the token of each node is a safe. Copy the k
 		Example: "  strongroom key copy --safe safe.toml --to second.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			defer func() { err = errors.Join(err, s.Close(), second.Close()) }()
-			if err := copySafe(c.Context(), s, second, newSafe); err != nil {
+			if err := o.copySafe(c.Context(), s, second, how); err != nil {
 				return err
 			}
 			if len(o.listKnownNodes()) > 0 {
 				o.reportSafes(c.Context(), s)
 			}
+			o.Say("not checked: that the second safe restores a backup. `strongroom backup verify --safe` tries that")
 			o.Say("done")
 			return nil
 		},
 	}
 	addSafeFlag(c, &s.Path)
 	c.Flags().Var(safeFlag{&second.Path}, "to", "Folder or configuration of the second safe")
-	addNewSafeFlags(c, "to", &newSafe)
+	addNewSafeFlags(c, "to", &how.newSafe)
+	how.custody.addTo(c)
 	_ = c.MarkFlagFilename("to", "toml")
 	_ = c.MarkFlagRequired("to")
 	return c

@@ -185,7 +185,7 @@ changed the Secure Boot state.`,
 			if err != nil {
 				return err
 			}
-			pin, err := t.PIN("PIN of the module's user")
+			pin, err := t.SecretOr(term.UserPINFile, t.PIN, "PIN of the module's user")
 			if err != nil {
 				return err
 			}

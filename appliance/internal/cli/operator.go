@@ -26,7 +26,7 @@ import (
 )
 
 func newOperatorKeyCommand(o *connection) *cobra.Command {
-	var withoutPassphrase, isNew bool
+	var flags keyFlags
 	c := &cobra.Command{
 		Use:   "key NAME",
 		Short: "Create your operator key, and print its code",
@@ -36,45 +36,58 @@ secret. Give it to the operator who runs strongroom cluster create or operators 
 If you have lost your key or its passphrase, add --new. The old files stay, with .former at the end of their names.`,
 		Example: "  strongroom operators key alice\n  strongroom operators key alice --new",
 		RunE: func(c *cobra.Command, args []string) error {
-			name := args[0]
-			if !node.ValidName(name) {
-				return usageError(c, fmt.Errorf("the name %q %s", name, node.NameRule))
-			}
-			path, err := o.chooseClientConfigPath()
+			key, err := o.provideOperatorKey(c, args[0], flags)
 			if err != nil {
 				return err
 			}
-			profile := provision.Profile{Config: path, Credentials: cmp.Or(o.credentials, filepath.Join(filepath.Dir(path), name))}
-			var key ssh.PublicKey
-			if !isNew {
-				key, err = findPublicKey(o.Terminal, profile)
-			}
-			origin := "an existing key"
-			if err == nil && key == nil {
-				origin = "a new key"
-				key, err = makeOperatorKey(o.Terminal, profile, withoutPassphrase)
-			}
-			if err != nil {
-				return err
-			}
-			if (machine.Operator{Key: key.Marshal()}).PublicKey() == "" {
-				return fmt.Errorf("the key in %s has the type %s, and nodes accept only Ed25519 and ECDSA P-256. "+
-					"To get a new key, add --new", profile.Credentials, key.Type())
-			}
-
-			if err := profile.CreateConfig(); err != nil {
-				return err
-			}
-			if file, err := o.readClientConfigFile(); err == nil && !isSameFolder(file.Credentials, profile.Credentials) {
-				o.Warn(fmt.Sprintf("%s names other credentials. To use this key, add --credentials %s to your next command", path, profile.Credentials))
-			}
-			o.Say("%s has %s, %s, and this code:", name, origin, ssh.FingerprintSHA256(key))
-			return printCode(o.Terminal, pairing.OperatorCode{Name: name, Key: key.Marshal()}.Text())
+			o.Say("this is the code of %s:", args[0])
+			return printCode(o.Terminal, pairing.OperatorCode{Name: args[0], Key: key.Marshal()}.Text())
 		},
 	}
-	c.Flags().BoolVar(&withoutPassphrase, "no-passphrase", false, "Store a new key without a passphrase")
-	c.Flags().BoolVar(&isNew, "new", false, "Generate a new key even if there is one")
+	c.Flags().BoolVar(&flags.withoutPassphrase, "no-passphrase", false, "Store a new key without a passphrase")
+	c.Flags().BoolVar(&flags.isNew, "new", false, "Generate a new key even if there is one")
 	return c
+}
+
+// keyFlags are those of `operators key`.
+type keyFlags struct{ withoutPassphrase, isNew bool }
+
+// provideOperatorKey finds or generates an operator's key, and says which of the two it has done.
+func (o *connection) provideOperatorKey(c *cobra.Command, name string, flags keyFlags) (key ssh.PublicKey, err error) {
+	if !node.ValidName(name) {
+		return nil, usageError(c, fmt.Errorf("the name %q %s", name, node.NameRule))
+	}
+	path, err := o.chooseClientConfigPath()
+	if err != nil {
+		return nil, err
+	}
+	profile := provision.Profile{Config: path, Credentials: cmp.Or(o.credentials, filepath.Join(filepath.Dir(path), name))}
+
+	if !flags.isNew {
+		key, err = findPublicKey(o.Terminal, profile)
+	}
+	origin := "an existing key"
+	if err == nil && key == nil {
+		origin = "a new key"
+		key, err = makeOperatorKey(o.Terminal, profile, flags.withoutPassphrase)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if (machine.Operator{Key: key.Marshal()}).PublicKey() == "" {
+		return nil, fmt.Errorf("the key in %s has the type %s, and nodes accept only Ed25519 and ECDSA P-256. "+
+			"To get a new key, run `strongroom operators key %s --new`", profile.Credentials, key.Type(), name)
+	}
+
+	if err := profile.CreateConfig(); err != nil {
+		return nil, err
+	}
+	if file, err := o.readClientConfigFile(); err == nil && !isSameFolder(file.Credentials, profile.Credentials) {
+		o.Warn(fmt.Sprintf("%s names other credentials. To use this key, add --credentials %s to your next command", path, profile.Credentials))
+	}
+	o.credentials = profile.Credentials
+	o.Say("%s has %s, %s", name, origin, ssh.FingerprintSHA256(key))
+	return key, nil
 }
 
 func isSameFolder(a, b string) bool {
@@ -108,7 +121,7 @@ func makeOperatorKey(t *term.Terminal, profile provision.Profile, withoutPassphr
 	var passphrase *hsm.Secret
 	if !withoutPassphrase {
 		var err error
-		if passphrase, err = t.NewPassphrase("New passphrase of your key"); err != nil {
+		if passphrase, err = t.NewPassphraseOr(term.OperatorPassphraseFile, "New passphrase of your key"); err != nil {
 			return nil, err
 		}
 		defer passphrase.Destroy()

@@ -60,7 +60,7 @@ func loadOperatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
 	if !isLocked {
 		return nil, fmt.Errorf("reading the operator's key: %s is not an SSH private key. A security key also needs %s.pub", path, operatorFile)
 	}
-	passphrase, err := t.Secret("Passphrase of " + path)
+	passphrase, err := t.SecretOr(term.OperatorPassphraseFile, t.Secret, "Passphrase of "+path)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/bootstrap"
 	"strongroom.internal/appliance/internal/node/pairing"
+	"strongroom.internal/cluster/durable"
 )
 
 // Limits of the time for which a pairing code can be used.
@@ -74,7 +76,7 @@ If the command stops, run it again: it continues with the same code.`,
 	}, func(ctx context.Context, cfg *config.Config) (_ any, err error) {
 		o := bootstrap.PairOptions{
 			NewCode: flags.newCode, ValidFor: flags.validFor, Version: version, Progress: t.Say,
-			ShowCode: func(code pairing.NodeCode) error { return printCode(t, code.Text()) },
+			ShowCode: func(code pairing.NodeCode) error { return handOutPairingCode(t, code) },
 		}
 		if flags.certificate != "" {
 			if o.Certificate, err = readTPMCertificate(flags.certificate); err != nil {
@@ -85,6 +87,20 @@ If the command stops, run it again: it continues with the same code.`,
 	})
 	flags.addTo(c)
 	return c
+}
+
+// handOutPairingCode keeps the code, which is a secret, out of a job's output.
+func handOutPairingCode(t *term.Terminal, code pairing.NodeCode) error {
+	if t.SecretsDir == "" {
+		return printCode(t, code.Text())
+	}
+
+	path := filepath.Join(t.SecretsDir, string(term.PairingCodeFile))
+	if err := durable.WriteFile(path, []byte(code.Text()+"\n"), 0o600); err != nil {
+		return fmt.Errorf("writing the pairing code: %w", err)
+	}
+	t.Say("the pairing code is in %s", path)
+	return nil
 }
 
 // printCode writes a code alone on a line, so that it is easy to copy.

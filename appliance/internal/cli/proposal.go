@@ -163,6 +163,9 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 	}
 
 	o.warnOfDisplacedWebhook(p)
+	if strings.Contains(p.Text, "\nact: set-operators\n") {
+		o.warnOfLeavingCustodians(q, p)
+	}
 	if strings.Contains(p.Text, "\nkeep_days: 0 -> ") { // which reads as if more were kept
 		o.Say("0 days means forever. This proposal lets nodes delete old entries of the log")
 	}

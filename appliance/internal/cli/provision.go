@@ -20,6 +20,8 @@ import (
 func newClusterCreateCommand(o *connection) *cobra.Command {
 	creation := provision.Creation{Safe: &safe.Safe{Terminal: o.Terminal}}
 	var operatorFlags []string
+	var custody custodyFlags
+	var ownName string
 	var wait time.Duration
 	c := &cobra.Command{
 		Use:   "create [CODE...] --safe FOLDER --trust-domain DOMAIN",
@@ -27,10 +29,12 @@ func newClusterCreateCommand(o *connection) *cobra.Command {
 		Long: `Run it on your own machine, which must not be a node. Give the pairing code of each node, from strongroom setup --pair, and
 the code of each other operator, from strongroom operators key. Without codes, it reads them from stdin.
 
+The safe takes two people: you keep its folder, and another operator types its secrets here. A job gives --single-custodian.
+
 It tests the nodes' clocks and ports, creates the safe, and has you sign for the cluster. Then it prints the cluster code, and waits
 until enough other operators have signed with strongroom cluster connect. Only then does the safe generate the keys. The command
-exits when all nodes are voters, and you are connected. It then lists what strongroom cluster status --strict still
-wants.
+exits when all nodes are voters, and you are connected. Before that, it runs the drill if the backups go off the nodes. It
+ends with what strongroom cluster status --strict still wants.
 
 If it stops, run it again with the same codes: it continues.`,
 		Example: "  strongroom cluster create --safe /media/stick/safe --trust-domain strongroom.example NODE1 NODE2 NODE3 BOB CAROL",
@@ -46,11 +50,19 @@ If it stops, run it again with the same codes: it continues.`,
 			if creation.Operators, err = listOperators(codes.Operators, operatorFlags); err != nil {
 				return usageError(c, err)
 			}
+			if ownName != "" {
+				if _, err := o.provideOperatorKey(c, ownName, keyFlags{}); err != nil {
+					return err
+				}
+			}
 			operator, err := o.newOperator(wait)
 			if err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, creation.Safe.Close()) }()
+			creation.ChooseCustodians = func(self string, roster *machine.Roster) (machine.Custodians, error) {
+				return custody.choose(o.Terminal, roster, machine.Custodians{Keeper: self})
+			}
 			creation.Nodes = codes.Nodes
 			connected, err := operator.Create(c.Context(), creation)
 			if err != nil {
@@ -58,8 +70,13 @@ If it stops, run it again with the same codes: it continues.`,
 			}
 			o.nodes = connected.Nodes
 			o.provideRecoveryKeys(c.Context(), creation.Safe)
-			o.offerSecondSafe(c.Context(), creation.Safe, creation.NewSafe.Device)
+			safes := []*safe.Safe{creation.Safe}
+			if second := o.offerSecondSafe(c.Context(), creation.Safe, creation.NewSafe.Device); second != nil {
+				defer func() { err = errors.Join(err, second.Close()) }()
+				safes = append(safes, second)
+			}
 			o.reportSafes(c.Context(), creation.Safe)
+			o.finishFirstDay(c.Context(), safes)
 			if err := o.Print(connected); err != nil {
 				return err
 			}
@@ -70,6 +87,8 @@ If it stops, run it again with the same codes: it continues.`,
 	addSafeFlag(c, &creation.Safe.Path)
 	addNewSafeFlags(c, "safe", &creation.NewSafe)
 	addWaitFlag(c, &wait)
+	custody.addTo(c)
+	c.Flags().StringVar(&ownName, "as", "", "Your name as an operator; generates your key if you have none")
 	c.Flags().StringVar(&creation.TrustDomain, "trust-domain", "", trustDomainHelp)
 	c.Flags().StringArrayVar(&operatorFlags, "operator", nil, operatorsHelp)
 	c.Flags().IntVar(&creation.Approvals, "approvals", 0, "How many operators must approve a privileged operation (default 2)")

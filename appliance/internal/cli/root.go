@@ -58,21 +58,36 @@ func (p Program) Run(ctx context.Context, args []string) int {
 // The help lists commands in the order in which they are added, so that first steps come first.
 func init() { cobra.EnableCommandSorting = false }
 
+const manualPath = "/usr/share/doc/strongroom/manual.md"
+
+// commonTasks open the help. A test checks that each names a command.
+var commonTasks = []string{
+	"Try it on one machine      setup --lab",
+	"Set up a node              setup --pair",
+	"Become an operator         operators key NAME",
+	"Create a cluster           cluster create",
+	"Deploy the connectors      connect apply",
+	"See what is wrong          cluster status",
+	"Approve a change           proposal approve ID",
+	"Block a user               account suspend ACCOUNT",
+	"Use the safe               ceremony",
+	"Test the backups           backup verify --safe FOLDER",
+	"Restore a cluster          cluster restore",
+	"Export the audit log       audit export",
+	"Ask for help               cluster support-bundle FILE",
+}
+
 func newRootCommand(t *term.Terminal, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "strongroom",
 		Short: "Verify sign-in codes in hardware, on every node of a cluster",
-		Long: `Strongroom answers one question for sign-in services: is this user really the owner of the account?
-Seeds stay in hardware, and codes are computed there. Each code allows one sign-in, and each sign-in is recorded in a signed audit log.
+		Long: `Strongroom verifies second factors. Seeds stay in hardware, and each sign-in goes into a signed audit log.
 
-Commands on a node take --config. All others take --nodes and --credentials, or read them from a client configuration
-(default ~/.config/strongroom/client.toml).
+  To                         run strongroom
+  ` + strings.Join(commonTasks, "\n  ") + `
 
-Data goes to stdout, everything else to stderr. With --output json, data is the API's response. Secrets are never
-flags: commands read them from stdin, or from the terminal without echo.`,
-		Example: `  strongroom setup --lab
-  strongroom setup --pair
-  strongroom cluster create --safe ~/safe --trust-domain strongroom.example NODE1 NODE2 NODE3 BOB CAROL`,
+The manual is ` + manualPath + `. Each command has --help.
+Data goes to stdout, everything else to stderr. Secrets are never flags: commands ask for them, or read stdin or files.`,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		DisableAutoGenTag: true,
@@ -80,6 +95,8 @@ flags: commands read them from stdin, or from the terminal without echo.`,
 	}
 	root.PersistentFlags().Var(&t.Format, "output", "Format of the data: text or json")
 	root.PersistentFlags().BoolVar(&t.Yes, "yes", false, "Don't ask for confirmation before an action that can't be undone")
+	root.PersistentFlags().StringVar(&t.SecretsDir, "secrets-dir", "",
+		"Folder with passphrases, PINs and state keys, for jobs; see unattended.md")
 	_ = root.RegisterFlagCompletionFunc("output",
 		cobra.FixedCompletions([]string{"text", "json"}, cobra.ShellCompDirectiveNoFileComp))
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usageError(c, err) })

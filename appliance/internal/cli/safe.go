@@ -36,6 +36,8 @@ func addSafeFlag(c *cobra.Command, path *string) {
 func newCeremonyCommand(o *connection) *cobra.Command {
 	s := &safe.Safe{Terminal: o.Terminal}
 	var wait time.Duration
+	var renewsSecrets bool
+	var custody custodyFlags
 	c := &cobra.Command{
 		Use:   "ceremony --safe FILE",
 		Short: "Run approved key operations with the safe",
@@ -50,9 +52,15 @@ It trusts no node. It checks the signatures of the operators itself. The file op
 safe says who they are.
 
 It destroys a retired version only if a backup doesn't need it: a scheduled one, or one that has passed the recovery
-drill. At its end, it offers that drill.`,
-		Example: "  strongroom ceremony --safe safe.toml",
+drill. At its end, it offers that drill.
+
+With --renew-secrets, it then gives the safe a new passphrase and a new state key, and records who has them. Do that when
+the keeper of the folder or the holder of the secrets leaves. Change an HSM's PINs with the vendor's tool first.`,
+		Example: "  strongroom ceremony --safe safe.toml\n  strongroom ceremony --safe safe.toml --renew-secrets",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if custody.isSet() && !renewsSecrets {
+				return usageError(c, errors.New("new custodians need new secrets: add --renew-secrets"))
+			}
 			in, err := o.newInspector()
 			if err != nil {
 				return err
@@ -69,6 +77,11 @@ drill. At its end, it offers that drill.`,
 				return err
 			}
 			o.fetchAndFollowRoots(c.Context(), cluster)
+			if renewsSecrets {
+				if err := o.renewSecrets(c.Context(), &custody, s, cluster); err != nil {
+					return err
+				}
+			}
 			if err := o.Print(done); err != nil {
 				return err
 			}
@@ -77,6 +90,8 @@ drill. At its end, it offers that drill.`,
 	}
 	addSafeFlag(c, &s.Path)
 	c.Flags().DurationVar(&wait, "wait", 0, "Time to wait for an approved operation")
+	c.Flags().BoolVar(&renewsSecrets, "renew-secrets", false, "Give the safe a new passphrase and a new state key")
+	custody.addTo(c)
 	c.Flags().BoolVar(&s.DestroysWithoutBackup, "lose-backups", false,
 		"Destroy a retired version of the wrapping key even if all known backups need it")
 	return o.addConnectionFlags(c)

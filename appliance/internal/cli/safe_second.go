@@ -15,8 +15,21 @@ import (
 	"strongroom.internal/appliance/internal/node/safe"
 )
 
+// copyFlags describe a second safe.
+type copyFlags struct {
+	newSafe setup.NewSafe
+	custody custodyFlags
+}
+
 // copySafe gives a second safe the keys of the first. It makes the second one if that has no folder yet.
-func copySafe(ctx context.Context, s, second *safe.Safe, newSafe setup.NewSafe) error {
+func (o *connection) copySafe(ctx context.Context, s, second *safe.Safe, how copyFlags) (err error) {
+	filled, _ := second.ReadRoster() // a file that can't be read is replaced
+	isNew := filled == nil && !second.HasReported()
+	if second.Custodians, err = o.chooseCopysCustodians(how.custody, s, second, isNew); err != nil {
+		return err
+	}
+
+	newSafe := how.newSafe
 	if err := s.Open(ctx); err != nil {
 		return err
 	}
@@ -33,29 +46,37 @@ func copySafe(ctx context.Context, s, second *safe.Safe, newSafe setup.NewSafe) 
 	if err := s.CopyKeysAndRoster(ctx, second); err != nil {
 		return err
 	}
+	if err := s.PassCustodyOn(ctx, second, isNew); err != nil {
+		return err
+	}
 
 	if s.Info().Kind != config.TPM {
 		s.Say("not checked: the PIN of the second safe's security officer. A drill with that safe tries it")
 	}
-	s.Say("not checked: that the second safe restores a backup. `strongroom backup verify --safe` tries that")
 	return nil
 }
 
-// offerSecondSafe ends the creation of a cluster. Whatever happens here, the cluster runs.
-func (o *connection) offerSecondSafe(ctx context.Context, s *safe.Safe, device string) {
+// offerSecondSafe ends the creation of a cluster. It returns nil, or a second safe that the caller closes. Whatever happens
+// here, the cluster runs.
+func (o *connection) offerSecondSafe(ctx context.Context, s *safe.Safe, device string) *safe.Safe {
 	o.Say("without a second safe, no backup can be restored once this one is lost. `strongroom key copy` makes one")
 	if !o.askToGoOn("Make a second safe now") {
-		return
+		return nil
 	}
 
 	path, err := o.askForPath("New folder for the second safe, on another drive")
-	if err == nil && path != "" {
-		second := &safe.Safe{Terminal: o.Terminal, Path: safe.FindConfig(path)}
-		err = errors.Join(copySafe(ctx, s, second, setup.NewSafe{NewTPM: safe.NewTPM{Device: device}}), second.Close())
+	if err == nil && path == "" {
+		return nil
+	}
+	second := &safe.Safe{Terminal: o.Terminal, Path: safe.FindConfig(path)}
+	if err == nil {
+		err = o.copySafe(ctx, s, second, copyFlags{newSafe: setup.NewSafe{NewTPM: safe.NewTPM{Device: device}}})
 	}
 	if err != nil {
-		o.Warn(fmt.Sprintf("no second safe was made: %v. Run `strongroom key copy`", err))
+		o.Warn(fmt.Sprintf("no second safe was made: %v. Run `strongroom key copy`", errors.Join(err, second.Close())))
+		return nil
 	}
+	return second
 }
 
 // reportSafes tells the cluster what the safes have signed. The commands that call it don't need a cluster.

@@ -18,13 +18,14 @@ import (
 
 // VerifyCommand verifies an export.
 type VerifyCommand struct {
-	Path    string // of the export: a directory or an archive
-	Policy  string // path of the policy
-	Since   string // path of an earlier export or of a checkpoint; empty: none
-	JSON    bool
-	SignIns string // as in Options
-	Follow  string // as in TrustFiles
-	Tokens  string // path of a text with the ID tokens that applications have kept; empty: none
+	Path            string // of the export: a directory or an archive
+	Policy          string // path of the policy
+	Since           string // path of an earlier export or of a checkpoint; empty: none
+	JSON            bool
+	SignIns         string   // as in Options
+	Follow          string   // as in TrustFiles
+	EarlierPolicies []string // as in TrustFiles
+	Tokens          string   // path of a text with the ID tokens that applications have kept; empty: none
 
 	// Period is the auditor's own. An open start is the earlier checkpoint or the log's first entry, and an open end is
 	// the export's checkpoint.
@@ -113,7 +114,7 @@ func (v VerifyCommand) verify(ctx context.Context, progress func(done, total int
 		return nil, err
 	}
 	defer e.Close()
-	trust, err := e.ReadTrust(TrustFiles{Policy: v.Policy, Since: v.Since, Follow: v.Follow})
+	trust, err := e.ReadTrust(TrustFiles{Policy: v.Policy, Since: v.Since, Follow: v.Follow, EarlierPolicies: v.EarlierPolicies})
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +136,8 @@ type ReceiptCommand struct {
 	Path   string
 	Policy string // path of the policy
 	JSON   bool
+
+	EarlierPolicies []string // as in TrustFiles
 }
 
 // Run writes to out what the receipt proves. Errors are those of VerifyCommand.Run.
@@ -143,6 +146,9 @@ func (v ReceiptCommand) Run(out io.Writer) (err error) {
 	defer func() { err = writeRefusalJSON(out, v.JSON, err) }()
 	p, err := ReadPolicy(v.Policy)
 	if err != nil {
+		return err
+	}
+	if p, _, err = addEarlierPolicies(p, v.EarlierPolicies); err != nil {
 		return err
 	}
 	b, err := readBounded(v.Path, maxReceipt)

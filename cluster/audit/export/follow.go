@@ -30,14 +30,17 @@ type TrustFiles struct {
 	Policy string
 	Since  string // an earlier export or a checkpoint; empty: none
 	Follow string // for the policy after the export's changes of signers; empty: they aren't followed
+
+	EarlierPolicies []string // from before restores; their checkpoints count too
 }
 
 // Trust is what an auditor's files say about one export.
 type Trust struct {
-	Options    // for Verify
-	PolicyText string
-	nextPath   string
-	policies   []*audit.Policy // the auditor's, and each that it was followed to
+	Options            // for Verify
+	EarlierText string // of TrustFiles.EarlierPolicies
+	PolicyText  string
+	nextPath    string
+	policies    []*audit.Policy // the auditor's, and each that it was followed to
 }
 
 // FollowReport lists the changes of signers that were followed.
@@ -67,6 +70,9 @@ func (e *Export) ReadTrust(files TrustFiles) (t *Trust, err error) {
 func readTrust(files TrustFiles, follow func(*Trust) error) (t *Trust, err error) {
 	t = &Trust{nextPath: files.Follow}
 	if t.Policy, t.PolicyText, err = ReadPolicyWithText(files.Policy); err != nil {
+		return nil, err
+	}
+	if t.Policy, t.EarlierText, err = addEarlierPolicies(t.Policy, files.EarlierPolicies); err != nil {
 		return nil, err
 	}
 	t.policies = []*audit.Policy{t.Policy}

@@ -31,6 +31,8 @@ type Creation struct {
 	TrustDomain string
 	Safe        *safe.Safe
 	NewSafe     setup.NewSafe // counts if the safe has no configuration yet
+	// ChooseCustodians says who gets the safe. self is the operator who runs the command.
+	ChooseCustodians func(self string, roster *machine.Roster) (machine.Custodians, error)
 }
 
 // Create creates a cluster on waiting nodes, and connects the operator to it.
@@ -54,6 +56,10 @@ func (o *Operator) Create(ctx context.Context, c Creation) (*Connection, error) 
 	if known != nil && (!isCreating || l.certificates != nil) {
 		return nil, fmt.Errorf("the safe in %s belongs to the cluster %s, so nothing was done. `strongroom cluster status` shows that "+
 			"cluster, and `strongroom node admit` adds a node to it. Another cluster needs another safe", filepath.Dir(c.Safe.Path), known.ClusterID)
+	}
+	self := (&pairing.Order{Roster: *roster}).FindOperator(o.Key.PublicKey().Marshal())
+	if c.Safe.Custodians, err = c.ChooseCustodians(self.Name, roster); err != nil {
+		return nil, err
 	}
 	if l.nodes, err = o.pairNodes(ctx, c.Nodes); err != nil {
 		return nil, err
@@ -180,5 +186,8 @@ func (l *launch) makeFirstKey(ctx context.Context, wasApproved bool) error {
 	if err := l.safe.PrepareRecoveryKeys(ctx); err != nil {
 		return err
 	}
-	return l.safe.SignRoster(ctx, &l.order.Roster)
+	if err := l.safe.SignRoster(ctx, &l.order.Roster); err != nil {
+		return err
+	}
+	return l.safe.RecordCustodians(ctx)
 }

@@ -75,7 +75,7 @@ func (l *life) makeSecondSafe() *keptSafe {
 			"/usr/lib/softhsm/libsofthsm2.so", to.folder, l.alice.home+"/softhsm2.conf"))
 	}
 
-	if key := rig.StateKey.FindString(l.runWith(from, args...).succeeds()); key != "" {
+	if key := findStateKey(l.runWith(from, args...).succeeds()); key != "" {
 		to.answers = key + "\n" + to.answers
 	}
 	l.safes = append(l.safes, to)

@@ -125,8 +125,9 @@ func (f *tpmFixture) checkIsPruned(ctx context.Context) error {
 // makeSecondSafe also makes a disk's recovery key, which both safes can give.
 func (f *tpmFixture) makeSecondSafe() {
 	rig.Check(f.t, f.rack.Ceremony(f.t.Context()))
-	said := f.runAsOperator(f.readPassphrase(), "key copy --safe safe/strongroom.toml --to second --to-kind software")
-	f.kept.StateKey = rig.StateKey.FindString(said)
+	said := f.runAsOperator(f.readPassphrase(), "key copy --safe safe/strongroom.toml --to second --to-kind software "+
+		"--single-custodian --secrets-dir "+f.t.TempDir())
+	f.kept.StateKey = findStateKey(said)
 
 	entries := rig.Shell(f.t, f.rack.Dir(), "tar -xOf whole.tar")
 	entries += f.runAsOperator("", "log entries --order oldest --output json")

@@ -284,7 +284,26 @@ func newPerson(t *testing.T, name string) *person {
 	return p
 }
 
+// run is a job of this person. One that makes or copies a safe has both the safe and its secrets.
 func (p *person) run(stdin string, args ...string) *process {
+	command := strings.Join(args[:min(2, len(args))], " ")
+	if command == "cluster create" || command == "key copy" {
+		args = append(slices.Clone(args), "--single-custodian", "--secrets-dir", p.t.TempDir()) // for a new state key
+	}
+	return p.runAsGiven(stdin, args...)
+}
+
+// findStateKey returns the state key that a command has written, or "".
+func findStateKey(said string) string {
+	path := regexp.MustCompile(`is in (\S+/state-key\S*)\. Keep`).FindStringSubmatch(said)
+	if path == nil {
+		return ""
+	}
+	key, _ := os.ReadFile(path[1])
+	return strings.TrimSpace(string(key))
+}
+
+func (p *person) runAsGiven(stdin string, args ...string) *process {
 	return start(p.t, p.home, stdin, p.env, rig.Binary(p.t), args...)
 }
 
@@ -370,7 +389,7 @@ func (x *team) startRestore() *process {
 // awaitCode returns the cluster's code, or nothing if the command has ended without one. Alice writes the state key down.
 func (x *team) awaitCode(command *process) string {
 	code := strings.TrimSpace(command.find(`srcluster1-\w+\n`))
-	if key := rig.StateKey.FindString(command.said()); key != "" {
+	if key := findStateKey(command.said()); key != "" {
 		x.stateKey = key
 	}
 	return code

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/pkcs11"
@@ -103,7 +104,7 @@ func (s *installer) askModuleAndPIN(of string, taken config.Module) (config.Modu
 		return m, nil, err
 	}
 	if m.Kind == config.PKCS11 {
-		pin, err := s.PIN("User PIN of " + of)
+		pin, err := s.SecretOr(term.UserPINFile, s.PIN, "User PIN of "+of)
 		return m, pin, err
 	}
 	_, err = s.askUntilValid("File with the cluster's approval key (see tpm.md)", "approval.pub", func(path string) (err error) {

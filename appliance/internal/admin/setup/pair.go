@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/bootstrap"
 	"strongroom.internal/hsm"
 )
@@ -42,7 +43,7 @@ func (s *installer) chooseForPairing() (cfg *config.Config, pin *hsm.Secret, err
 		m.ApprovalKey = approvalKey
 		pin, err = readOrDrawTPMPIN()
 		err = errors.Join(err, bootstrap.ProvideApprovalKey(m))
-	} else if pin, err = s.PIN("User PIN of this node"); err == nil {
+	} else if pin, err = s.SecretOr(term.UserPINFile, s.PIN, "User PIN of this node"); err == nil {
 		err = s.askWhetherNetworked(&m)
 	}
 	if s.Backup.To == "" {

@@ -21,7 +21,8 @@ func TestInterruptedSafeIsRemovedWithoutBlamingTheTPM(t *testing.T) {
 	dir := t.TempDir()
 	rig.Shell(t, dir, "ssh-keygen -q -t ecdsa -N '' -f approval")
 	var shown strings.Builder
-	s := &safe.Safe{Terminal: &term.Terminal{Out: io.Discard, Err: &shown}, Path: filepath.Join(dir, safe.ConfigFile)}
+	terminal := &term.Terminal{Out: io.Discard, Err: &shown, SecretsDir: t.TempDir()}
+	s := &safe.Safe{Terminal: terminal, Path: filepath.Join(dir, safe.ConfigFile)}
 
 	n := NewSafe{ModuleKind: config.TPM, Kind: SafeInSoftware}
 	err := WithSafe(t.Context(), s, n, func() error { return context.Canceled })

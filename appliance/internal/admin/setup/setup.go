@@ -349,6 +349,9 @@ func (s *installer) runSubcommand(in io.Reader, out io.Writer, args ...string) e
 	if err != nil {
 		return err
 	}
+	if s.SecretsDir != "" {
+		args = append(args, "--secrets-dir", s.SecretsDir)
+	}
 	c := exec.CommandContext(s.ctx, program, args...)
 	c.Stdin, c.Stdout, c.Stderr = in, out, s.Err
 	c.Cancel = func() error { return nil } // Ctrl-C reaches it too, and it ends in order

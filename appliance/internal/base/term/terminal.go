@@ -26,6 +26,8 @@ type Terminal struct {
 	Out, Err io.Writer
 	Format   Format
 	Yes      bool // don't ask before something that can't be undone
+	// SecretsDir is a folder whose files replace the prompts for secrets; empty: none.
+	SecretsDir string
 
 	Interrupted <-chan struct{} // closed by Ctrl-C
 }

@@ -1,7 +1,6 @@
 package safe
 
 import (
-	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -54,6 +53,11 @@ type NewTPM struct {
 
 // MakeTPMFolder writes the folder of a new safe. It replaces no file. The safe has no keys yet.
 func (s *Safe) MakeTPMFolder(ctx context.Context, n NewTPM) error {
+	if n.Device == "" {
+		if err := s.checkCanHandOutStateKey(); err != nil {
+			return err
+		}
+	}
 	if err := os.MkdirAll(filepath.Dir(s.Path), 0o700); err != nil {
 		return fmt.Errorf("making the safe's folder: %w", err)
 	}
@@ -104,9 +108,10 @@ func (s *Safe) provideApprovalKey(existing string) error {
 	if existing != "" {
 		return errors.Join(copyFile(existing+".pub", path+".pub"), copyFile(existing, path))
 	}
+	s.callHolder()
 	s.Say("choose the passphrase of the safe. Restores and most ceremonies need it, and nobody can reset it")
 	var err error
-	if s.pin, err = s.NewPassphrase("New passphrase of the safe"); err != nil {
+	if s.pin, err = s.NewPassphraseOr(term.SafePassphraseFile, "New passphrase of the safe"); err != nil {
 		return err
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -135,7 +140,7 @@ func copyFile(from, to string) error {
 	return durable.WriteFile(to, content, 0o600)
 }
 
-// makeSoftwareState leaves the TPM running, and shows its key.
+// makeSoftwareState leaves the TPM running, and hands its key out.
 func (s *Safe) makeSoftwareState(ctx context.Context) (err error) {
 	dir := s.besideConfig(softwareState)
 	if _, err := os.Stat(dir); err == nil { // it may be a safe that has lost its configuration, so it stays
@@ -153,31 +158,5 @@ func (s *Safe) makeSoftwareState(ctx context.Context) (err error) {
 		_ = os.Remove(dir) // only if it is empty
 		return err
 	}
-	s.Say("this is the state key of the new safe in %s, and of no other safe. It is shown only now. Write it down, "+
-		"and keep it apart from that folder. Without it, this safe can neither add a node nor restore a backup:"+
-		"\n\n    %s\n", filepath.Dir(s.Path), key)
-	return s.confirmStateKey(key)
-}
-
-// confirmStateKey has a person type the key back. Otherwise, a slip of the pen would show only in an emergency.
-func (s *Safe) confirmStateKey(key string) error {
-	right := normaliseStateKey([]byte(key))
-	defer right.Destroy()
-
-	for term.IsTerminal(s.In) {
-		typed, err := s.Secret("State key, as you have written it down")
-		if err != nil {
-			return err
-		}
-		plain := normaliseStateKey(typed.Reveal())
-		isRight := bytes.Equal(plain.Reveal(), right.Reveal())
-		typed.Destroy()
-		plain.Destroy()
-
-		if isRight {
-			break
-		}
-		s.Say("that is not the state key. Compare your note with the key above")
-	}
-	return nil
+	return s.handOutStateKey(key)
 }

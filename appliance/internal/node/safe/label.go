@@ -51,6 +51,9 @@ func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkHasNoNewerSecrets(second); err != nil {
+		return err
+	}
 	inSoftware := machine.KindOfModule(s.pool.Info()) == machine.KindSoftware || machine.KindOfModule(other.Info) == machine.KindSoftware
 	if inSoftware {
 		s.Warn("one of these safes is software or virtual, so it can be copied without going missing. The cluster's status will say so for good")

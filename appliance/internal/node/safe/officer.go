@@ -76,7 +76,8 @@ func (s *Safe) askOfficerPIN() (err error) {
 	if s.config.Module.Kind == config.TPM {
 		prompt = "Passphrase of the safe"
 	}
-	s.pin, err = s.PIN(prompt)
+	s.callHolder()
+	s.pin, err = s.SecretOr(term.SafePassphraseFile, s.PIN, prompt)
 	return err
 }
 

@@ -38,6 +38,11 @@ type Safe struct {
 	// DestroysWithoutBackup is the keeper's consent to destroy a retired version that all known backups need.
 	DestroysWithoutBackup bool
 
+	// Custodians are the people who get a safe that is being made, or given new secrets.
+	Custodians machine.Custodians
+	// isHolderPresent says that the holder of the secrets has been called to the keyboard.
+	isHolderPresent bool
+
 	own ownModule // known in a ceremony
 }
 
@@ -90,12 +95,7 @@ func (s *Safe) loadConfig(ctx context.Context) (_ *config.Config, err error) {
 		return s.config, nil
 	}
 	if s.software == nil {
-		key, err := s.Secret("State key of the safe " + filepath.Dir(s.config.Path()))
-		if err != nil {
-			return nil, err
-		}
-		defer key.Destroy()
-		if s.software, err = startSoftwareTPM(ctx, s.config.SoftwareState, key.Reveal()); err != nil {
+		if err := s.startWithStateKey(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -113,6 +113,9 @@ func (s *Safe) newSubprocess(ctx context.Context, command string, args ...string
 	cfg, err := s.loadConfig(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if command == CheckCommand && s.SecretsDir != "" { // the others get their secrets on stdin
+		args = append(args, "--secrets-dir", s.SecretsDir)
 	}
 	c := exec.CommandContext(ctx, self, append([]string{command, "--safe", s.Path}, args...)...)
 	if cfg.SoftwareState != "" {

@@ -25,7 +25,8 @@ import (
 // softwareTPM is a running swtpm that holds a safe. swtpm encrypts the state with AES-256, and authenticates it.
 type softwareTPM struct {
 	stateDir  string
-	socketDir string // only this user can enter it
+	socketDir string      // only this user can enter it
+	key       *hsm.Secret // the normalised state key
 	process   *exec.Cmd
 	ended     chan struct{}
 	said      bytes.Buffer // may be read when it has ended
@@ -65,17 +66,9 @@ func normaliseStateKey(typed []byte) *hsm.Secret {
 
 // startSoftwareTPM returns when the TPM answers, and its state is durable. In an empty folder, it makes a new state.
 func startSoftwareTPM(ctx context.Context, stateDir string, typedKey []byte) (_ *softwareTPM, err error) {
-	key := normaliseStateKey(typedKey)
-	defer key.Destroy()
-	if len(key.Reveal()) == 0 {
-		return nil, errStateKey
-	}
-	t := &softwareTPM{stateDir: stateDir, ended: make(chan struct{})}
-	if t.socketDir, err = os.MkdirTemp("", "strongroom-safe-"); err != nil {
+	t, err := launchSoftwareTPM(stateDir, typedKey, false)
+	if err != nil {
 		return nil, err
-	}
-	if err := t.startProcess(key); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(t.socketDir))
 	}
 	if err := t.awaitAnswer(ctx); err != nil {
 		t.endProcess()
@@ -87,21 +80,42 @@ func startSoftwareTPM(ctx context.Context, stateDir string, typedKey []byte) (_ 
 	return t, nil
 }
 
+// launchSoftwareTPM starts the process. withControl has the TPM stay off, and the socket take swtpm's control commands.
+func launchSoftwareTPM(stateDir string, typedKey []byte, withControl bool) (_ *softwareTPM, err error) {
+	t := &softwareTPM{stateDir: stateDir, key: normaliseStateKey(typedKey), ended: make(chan struct{})}
+	if len(t.key.Reveal()) == 0 {
+		return nil, errStateKey
+	}
+	if t.socketDir, err = os.MkdirTemp("", "strongroom-safe-"); err != nil {
+		return nil, err
+	}
+
+	mode := []string{"--server", "type=unixio,path=" + t.socket(), "--flags", "not-need-init,startup-clear"}
+	if withControl {
+		mode = []string{"--ctrl", "type=unixio,path=" + t.socket()}
+	}
+	if err := t.startProcess(mode); err != nil {
+		t.key.Destroy()
+		return nil, errors.Join(err, os.RemoveAll(t.socketDir))
+	}
+	return t, nil
+}
+
 func (t *softwareTPM) socket() string { return filepath.Join(t.socketDir, "tpm") }
 
-func (t *softwareTPM) startProcess(key *hsm.Secret) error {
+func (t *softwareTPM) startProcess(mode []string) error {
 	keyIn, keyOut, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer keyIn.Close()
-	_, err = keyOut.Write(key.Reveal())
+	_, err = keyOut.Write(t.key.Reveal())
 	if err = errors.Join(err, keyOut.Close()); err != nil {
 		return err
 	}
 	// The state is in the working folder, because swtpm's options can't have a path with a comma.
-	t.process = exec.Command("swtpm", "socket", "--tpm2", "--tpmstate", "dir=.,mode=0600",
-		"--key", "pwdfd=3,mode=aes-256-cbc,kdf=pbkdf2", "--server", "type=unixio,path="+t.socket(), "--flags", "not-need-init,startup-clear")
+	args := []string{"socket", "--tpm2", "--tpmstate", "dir=.,mode=0600", "--key", "pwdfd=3,mode=aes-256-cbc,kdf=pbkdf2"}
+	t.process = exec.Command("swtpm", append(args, mode...)...)
 	t.process.Dir, t.process.ExtraFiles, t.process.Stderr = t.stateDir, []*os.File{keyIn}, &t.said
 	// Ctrl-C must not reach it before this process has finished with it.
 	t.process.SysProcAttr = platform.EndWithParentOnly(syscall.SIGTERM)
@@ -200,4 +214,5 @@ func (t *softwareTPM) stop() error {
 func (t *softwareTPM) endProcess() {
 	_ = t.process.Process.Signal(syscall.SIGTERM) // it may have ended by itself
 	<-t.ended
+	t.key.Destroy()
 }

@@ -28,13 +28,15 @@ func TestSoftwareSafeWithoutItsStateIsRefused(t *testing.T) {
 	rig.Shell(t, dir, "ssh-keygen -q -t ecdsa -N '' -f "+approvalKeyFile)
 	var shown strings.Builder
 	s := &Safe{Terminal: &term.Terminal{Out: io.Discard, Err: &shown}, Path: filepath.Join(dir, "safe.toml")}
+	expectErrorWith(t, s.MakeTPMFolder(t.Context(), NewTPM{}), "only at a terminal")
+	s.SecretsDir = t.TempDir()
 	rig.Check(t, s.MakeTPMFolder(t.Context(), NewTPM{}))
 	rig.Check(t, s.Close())
-	if !strings.Contains(shown.String(), "state key of the new safe in "+dir) {
+	if !strings.Contains(shown.String(), "state key of the safe in "+dir) {
 		t.Error("the state key is shown without its safe, so it could be taken for that of another safe")
 	}
-	words := strings.Fields(shown.String())
-	key := []byte(words[len(words)-1])
+	key, err := os.ReadFile(filepath.Join(s.SecretsDir, string(term.StateKeyFile)))
+	rig.Check(t, err)
 
 	state, temporary := filepath.Join(dir, softwareState, "tpm2-00.permall"), filepath.Join(dir, softwareState, "TMP2-00.permall")
 	load := func() error {
@@ -79,4 +81,21 @@ func TestMissingSafeIsNotTakenForAMissingNode(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "Name the folder that has safe.toml") {
 		t.Errorf("an empty folder gives: %v", err)
 	}
+}
+
+func TestStateKeyStaysIfTheNewOneIsNotHandedOut(t *testing.T) {
+	dir := t.TempDir()
+	running, err := startSoftwareTPM(t.Context(), dir, []byte("old"))
+	rig.Check(t, err)
+	identity, err := running.identify()
+	rig.Check(t, err)
+
+	expectErrorWith(t, running.changeKey(t.Context(), []byte("new"), func() error { return io.EOF }), "EOF")
+	rig.Check(t, checkOpensAs(t.Context(), dir, []byte("old"), identity))
+
+	running, err = startSoftwareTPM(t.Context(), dir, []byte("old"))
+	rig.Check(t, err)
+	rig.Check(t, running.changeKey(t.Context(), []byte("new"), func() error { return nil }))
+	rig.Check(t, checkOpensAs(t.Context(), dir, []byte("new"), identity))
+	expectErrorWith(t, checkOpensAs(t.Context(), dir, []byte("old"), identity), "doesn't open")
 }

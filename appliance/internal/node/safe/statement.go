@@ -63,6 +63,9 @@ func (s *Safe) readPublicKey() []byte {
 	return key
 }
 
+// HasReported reports whether the safe has ever signed a statement, which it does once it has keys.
+func (s *Safe) HasReported() bool { return s.readPublicKey() != nil }
+
 // SignRoster has the open safe sign the operators in its file. They must be those that the caller knows to be right.
 func (s *Safe) SignRoster(ctx context.Context, right *machine.Roster) error {
 	known, err := s.ReadRoster()
@@ -115,10 +118,20 @@ func (s *Safe) Report(ctx context.Context, cluster *client.Client, seen *wire.Cl
 		if keys, err = s.KeyChecks(ctx); err != nil {
 			return err
 		}
+		if err := s.noteNewPassphrase(ctx); err != nil {
+			return err
+		}
+	}
+	custody, err := s.readCustody()
+	if err != nil {
+		return err
 	}
 
 	// A node's module may be busy making its transport key. Saying the same twice is harmless.
 	report := wire.SafeStatements{Keys: machine.Encode(keys), Statements: machine.Encode(statements)}
+	if custody != nil && seen.FeatureLevel >= machine.LevelCustody {
+		report.Custody = machine.Encode(custody)
+	}
 	for began := time.Now(); ; {
 		err := cluster.ReportSafes(ctx, report)
 		if !isAnswerLost(err) || ctx.Err() != nil || time.Since(began) > nodeWaitTimeout {
