@@ -147,6 +147,9 @@ func sendControl(c net.Conn, numbers []uint32, data []byte) error {
 }
 
 func readState(c net.Conn) ([]byte, error) {
+	if err := sendControl(c, []uint32{controlInit, 0}, nil); err != nil { // swtpm gives only a running TPM's state
+		return nil, err
+	}
 	if err := sendControl(c, []uint32{controlGetState, stateDecrypted, statePermanent, 0}, nil); err != nil {
 		return nil, err
 	}
