@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"strongroom.internal/cluster/backup"
-	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
 )
 
