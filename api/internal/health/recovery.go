@@ -31,7 +31,8 @@ type recoveryFacts struct {
 	keyUses           []wire.OperatorKeyUse
 	hasWriterOffNodes bool // any member, also one that is down
 
-	bucket string // to which this node writes its backups; empty for a folder
+	bucket         string // to which this node writes its backups; empty for a folder
+	writesOffNodes bool   // this node
 
 	node           string
 	lacksPIN       bool
@@ -47,7 +48,7 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 		lacksPIN: m.node.LacksPIN || strings.Contains(status.Info.Warning, hsm.WarningKeyWithoutPIN),
 	}
 	if place := m.node.BackupPlace.Load(); place != nil {
-		f.bucket = node.NameBucket(place.To)
+		f.bucket, f.writesOffNodes = node.NameBucket(place.To), place.OffNodes
 	}
 	if find := m.node.FindPINFileInClear; find != nil {
 		f.pinFileInClear, f.pinFileError = find()
@@ -131,7 +132,7 @@ func (f *recoveryFacts) describeOtherSource() string {
 		return "the last drill has opened a backup that was made by hand, and none from the backup place"
 	case f.bucket != "" && source.Bucket != f.bucket:
 		return "the last drill hasn't read the bucket " + f.bucket
-	case f.bucket == "" && f.hasWriterOffNodes && (source.Bucket != "" || !f.drills.HadWriterOffNodes):
+	case f.hasWriterOffNodes && !f.drills.HadWriterOffNodes, f.writesOffNodes && source.Bucket != f.bucket:
 		return "the backup place has changed since the last drill"
 	}
 	return ""

@@ -99,12 +99,14 @@ func TestOnlyTheBackupPlaceProvesRecovery(t *testing.T) {
 		"another bucket":       {&source{IsScheduled: true, Bucket: "old"}, "main", true, true, "the bucket main"},
 		"a move to a bucket":   {&source{IsScheduled: true}, "main", false, true, "the bucket main"},
 		"a shared folder":      {&source{IsScheduled: true}, "", true, true, ""},
+		"a bucket to a share":  {&source{IsScheduled: true, Bucket: "main"}, "", true, true, "has changed"},
 		"a move to a share":    {&source{IsScheduled: true}, "", false, true, "has changed"},
 	} {
 		f := newProvedFacts()
 		f.scheduleAfter(0)
 		f.drills.Last.Source, f.bucket = c.source, c.bucket
 		f.drills.HadWriterOffNodes, f.hasWriterOffNodes = c.wasOffNodes, c.isOffNodes
+		f.writesOffNodes = c.isOffNodes
 
 		verdict, reason, _ := f.chooseVerdict()
 		if (verdict == wire.VerdictProved) != (c.reason == "") || !strings.Contains(reason, c.reason) {

@@ -2,6 +2,7 @@ package safe
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -83,6 +84,9 @@ func (s *Safe) copyApprovalKeyTo(second *Safe) error {
 	}
 	if _, err := second.config.Approver(s.pin); err != nil {
 		return fmt.Errorf("opening the second safe with this safe's passphrase: %w", err)
+	}
+	if second.pin == nil { // a drill can follow
+		second.pin = hsm.NewSecret(bytes.Clone(s.pin.Reveal()))
 	}
 	return nil
 }
