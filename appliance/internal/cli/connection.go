@@ -208,6 +208,9 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 			return err
 		}
 		answer, err := ask(request{cluster, ctx, args})
+		if isProposalWithoutEffect(c, err) {
+			return term.WithExit(term.ExitRefused, err)
+		}
 		if err != nil {
 			return err
 		}
@@ -254,6 +257,14 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 		}
 		return errorIfRefused(answer)
 	}
+}
+
+// isProposalWithoutEffect reports whether the cluster has refused a command's proposal before anybody has signed. That
+// has the exit code of one that fails afterwards.
+func isProposalWithoutEffect(c *cobra.Command, err error) bool {
+	act, proposes := actByCommand[c.Parent().Name()+" "+c.Name()]
+	namesNothing := wire.ProblemName(err) == "not-found" && act != "retire-key" // which has its own checks
+	return proposes && (namesNothing || wire.ProblemName(err) == "no-change")
 }
 
 // signsProposal reports whether a command has its operator sign the proposal that it returns. One that shows or rejects
