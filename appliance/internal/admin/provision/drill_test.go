@@ -227,14 +227,12 @@ func TestStatusKnowsWhichSafeHasFailed(t *testing.T) {
 		l.wantCurrentSafes("safe", "safe-1")
 	}
 
-	for _, damage := range []string{"rm approval", "truncate -s 99 approval", "cp ../safe/approval ."} {
+	// A copy repairs the approval key.
+	for _, damage := range []string{"rm approval", "truncate -s 99 approval"} {
 		rig.Shell(t, l.alice.home+"/safe-1", "umask 077; "+damage)
 		answers := strings.TrimSuffix(first.answers, passphrase+"\n") + second.answers
-		said := l.alice.run(answers, "key", "copy", "--safe", "safe", "--to", "safe-1").succeeds()
-		if !strings.HasPrefix(damage, "cp") {
-			wantMatch(t, said, "restores nothing without its approval key")
-			l.wantCurrentSafes("safe")
-		}
+		l.alice.run(answers, "key", "copy", "--safe", "safe", "--to", "safe-1").succeeds()
+		l.runWith(second, "backup", "verify", monday).succeeds()
 	}
 	l.wantCurrentSafes("safe", "safe-1")
 

@@ -179,11 +179,12 @@ func (l *life) retire() {
 // changeOperator gives bob's place to somebody else, and holds no ceremony.
 func (l *life) changeOperator() {
 	next := newPerson(l.t, "bob")
-	l.approve(l.partner(), "operators", "change", "--operator", next.code)
-	l.wantUnusedKeys(l.readStatus().Recovery, "bob", "carol")
+	l.connect(l.carol) // those who stay must sign
+	l.approve(l.carol, "operators", "change", "--operator", next.code)
+	l.wantUnusedKeys(l.readStatus().Recovery, "bob")
 
 	l.connect(next)
-	l.wantUnusedKeys(l.readStatus().Recovery, "carol")
+	l.wantUnusedKeys(l.readStatus().Recovery)
 	l.partners = append(l.partners, next)
 }
 

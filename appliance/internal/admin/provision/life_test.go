@@ -23,7 +23,8 @@ import (
 //   - After the verdict "proved", the present operators restore, unless something was lost since.
 //   - Each other restore works, or is refused before a node has a key.
 //   - An operator who has left has no power, also after editing the safe's file.
-//   - The status warns of exactly the keys that were never used, also after the restore. Carol never connects.
+//   - The status warns of exactly the keys that were never used, also after the restore. Carol connects only to
+//     replace an operator.
 //
 // TestClusterSurvivesItsLifeInProduction draws the events that need three nodes or a calendar.
 func TestClusterSurvivesItsLife(t *testing.T) {
@@ -202,7 +203,12 @@ func (l *life) burnAndRestore() {
 	l.finish(restore, l.partners[roster])
 	l.awaitVoters(1)
 	l.checkFobs(kit.backup.fobs)
-	l.wantUnusedKeys(l.readStatus().Recovery, "carol")
+
+	var unused []string
+	if kit.backup.roster == 0 {
+		unused = []string{"carol"}
+	}
+	l.wantUnusedKeys(l.readStatus().Recovery, unused...)
 }
 
 func (l *life) checkNodeIsUntouched() {
