@@ -47,7 +47,8 @@ const usersSignIn = `^strongroom: users can sign in`
 func startRADIUS(t *testing.T, x *rig.Tenant, name, ldap string) rig.Connector {
 	key, err := x.Rack.IssueClient(rig.Deadline(t, rig.Patience), "verifier", x.Name, name)
 	rig.Check(t, err)
-	const gateway = "[[clients]]\nnetwork = '127.0.0.1/32'\nsecret_file = 'secret'\nservice = 'vpn'\naccepts = ['challenge']"
+	const gateway = "[[clients]]\nnetwork = '127.0.0.1/32'\nsecret_file = 'secret'\nservice = 'vpn'\naccepts = ['challenge']\n" +
+		"gateway_checks_password = true"
 	return x.Rack.Connector(t, "radius", key, "listen = '127.0.0.1:0'\n"+ldap+gateway)
 }
 

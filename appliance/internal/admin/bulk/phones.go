@@ -30,6 +30,8 @@ var phonesHeader = tabular.Header{
 	Columns: [][]string{accountColumn, numberColumn, {"label"}},
 	Needs:   [][]string{{"account"}, {"number"}},
 	Subject: tabular.People,
+
+	IsConsulted: isPhoneUseColumn,
 }
 
 // numberedPhones are the columns of a table with one line for each person, such as Duo's. There are more than an account can have, so

@@ -33,6 +33,10 @@ var (
 	})
 )
 
+func isPhoneUseColumn(name string) bool {
+	return phoneTypeName.MatchString(name) || smsSwitchName.MatchString(name)
+}
+
 // findPhoneUse reads what a line says about the number in a column. With getsNoSMS, it also returns the words that say so.
 func findPhoneUse(line tabular.Row, column string) (use phoneUse, words string) {
 	digit := strings.TrimPrefix(strings.TrimPrefix(column, "number"), "phone")

@@ -23,6 +23,8 @@ type Header struct {
 	Account *AccountChoice
 	// State needs a Subject. If it is nil, only columns with known names mark a row as disabled.
 	State *StateChoice
+	// IsConsulted recognises the columns of Row.Unread that the caller reads, so that no note calls them unknown. It can be nil.
+	IsConsulted func(name string) bool
 }
 
 // ErrNoHeader says that no row names the columns that are needed.

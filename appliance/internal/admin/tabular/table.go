@@ -110,7 +110,8 @@ func (t *Table) checkAndNoteColumns(h Header) error {
 
 	var others []string
 	for i, name := range t.header.Cells {
-		if name != "" && !t.isRead[i] && !slices.Contains(t.candidates, name) {
+		isConsulted := t.headings.IsConsulted != nil && t.headings.IsConsulted(normalizeName(name))
+		if name != "" && !t.isRead[i] && !isConsulted && !slices.Contains(t.candidates, name) {
 			others = append(others, safeColumnName(i, name))
 		}
 	}
