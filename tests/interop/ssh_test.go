@@ -228,6 +228,27 @@ func TestSudoNeedsBothFactorsOrTheCheckNamesTheLine(t *testing.T) {
 	}
 }
 
+func TestCheckNamesWhatLetsSudoSkipTheCode(t *testing.T) {
+	for line, fault := range map[string]string{
+		"Defaults:%sudo !authenticate":   "%sudo !authenticate",
+		"Defaults exempt_group=sudo":     "exempt_group=sudo",
+		"Defaults pam_service=login":     "/etc/pam.d/login: no auth line",
+		"Defaults pam_service=nothing":   `falls back to "other"`,
+		"Defaults:ansible !authenticate": "",
+	} {
+		t.Run(line, func(t *testing.T) {
+			h := newLinuxHost(t)
+			h.protectSudo(h.printed("block:pam-sudo"))
+			h.edit("/etc/sudoers", "", line+"\n")
+
+			said, ok := h.check("--service", "sudo", "--exempt", "ansible")
+			if ok != (fault == "") || !strings.Contains(said, fault) || h.canSudo(passwordAlone) == ok {
+				t.Errorf("the check says:\n%s", said)
+			}
+		})
+	}
+}
+
 var (
 	keyAndCode      = knowledge{key: true, code: true}
 	passwordAndCode = knowledge{password: true, code: true}
@@ -271,6 +292,17 @@ func TestSSHNeedsBothFactorsOrTheCheckNamesTheLine(t *testing.T) {
 		"a key, and the code as a password": {
 			prepare: func(h host) { h.followKeyRecipe(); h.edit(ownSSHDFile, ",keyboard-interactive", ",password") },
 			fault:   ownSSHDFile + ":3: nobody can sign in",
+		},
+		"a misspelt module": {
+			prepare: func(h host) { h.followKeyRecipe(); h.edit("/etc/pam.d/sshd", "", "auth required pam_faillok.so\n") },
+			fault:   "pam_faillok.so isn't installed",
+		},
+		"a late Include": {
+			prepare: func(h host) {
+				h.followKeyRecipe()
+				h.edit("/etc/ssh/sshd_config", "\nInclude ", "\nKbdInteractiveAuthentication no\nInclude ")
+			},
+			fault: "sshd won't start",
 		},
 		"root with Debian's default": {
 			prepare: host.followKeyRecipe, user: "root", fault: "root can no longer sign in", log: "PermitRootLogin",
@@ -333,5 +365,10 @@ func TestAnsibleBecomesRootWithAnExemptAccount(t *testing.T) {
 		ansible all -i host, -u ansible --become -a id </dev/null 2>&1 | cat`)
 	if !strings.Contains(said, "uid=0(root)") || h.canSSH("ann", keyAlone) {
 		t.Errorf("Ansible says:\n%s\n%s", said, h.readSyslog())
+	}
+
+	h.edit(ownSSHDFile, "Match User", "Match User *,!backup\n    AuthenticationMethods publickey,keyboard-interactive\nMatch User")
+	if said, ok := h.check("--exempt", "ansible"); ok || !strings.Contains(said, "has no effect") || h.canSSH("ansible", keyAlone) {
+		t.Errorf("after an earlier block, the check says:\n%s", said)
 	}
 }

@@ -77,6 +77,6 @@ or ask the cluster.`,
 	c.Flags().StringArrayVar(&services, "service", nil,
 		"PAM services that use the module, comma-separated (default: those of sshd, sudo and sudo-i that exist)")
 	c.Flags().StringSliceVar(&machine.Exempt, "exempt", nil,
-		"Users, and groups as %NAME, whom a Match block of sshd exempts on purpose")
+		"Users, and groups as %NAME, whom sshd or sudo exempts on purpose")
 	return c
 }

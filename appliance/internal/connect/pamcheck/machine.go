@@ -3,11 +3,14 @@
 //	stack.go        reads the auth lines of a service, with their includes
 //	modules.go      what each module can return, and what its success proves
 //	paths.go        follows every path through a stack, as libpam would
+//	passwords.go    judges the lines for the first factor
+//	sudo.go         judges the settings of sudo
 //	sshd_config.go  reads the settings of sshd, and its Match blocks
 //	sshd.go         judges each way into sshd
 package pamcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +25,7 @@ type Machine struct {
 	Root     string   // of its file system
 	Services []string // empty: those of defaultServices that exist
 	Config   string   // the module's configuration that the caller tests
-	Exempt   []string // the users, and the groups as %NAME, whom sshd lets in without a code on purpose
+	Exempt   []string // the users, and the groups as %NAME, whom sshd or sudo lets in without a code on purpose
 }
 
 // Report is what an inspection has found. Each text names its file and line, if it has one.
@@ -39,7 +42,7 @@ const sshdService = "sshd"
 
 var defaultServices = []string{sshdService, "sudo", "sudo-i"}
 
-// Inspect reads the machine's files, and runs sshd -T. It changes nothing.
+// Inspect reads the machine's files, and asks sshd and sudo for their settings. It changes nothing.
 func (m Machine) Inspect(ctx context.Context) *Report {
 	report := &Report{}
 	names := m.Services
@@ -56,7 +59,7 @@ func (m Machine) Inspect(ctx context.Context) *Report {
 		m.inspectService(ctx, name, report)
 	}
 	if slices.Contains(report.Services, "sudo") {
-		report.OutOfScope = append(report.OutOfScope, "NOPASSWD rules of sudo")
+		m.inspectSudo(ctx, report)
 	}
 	return report
 }
@@ -87,11 +90,19 @@ func (m Machine) inspectService(ctx context.Context, name string, report *Report
 	for _, line := range own {
 		m.inspectOwnLine(line, report)
 	}
+	for _, line := range stack.listModuleLines() {
+		action := cmp.Or(line.actions[moduleUnknown], line.actions["default"])
+		if line.isMissing && (action == "bad" || action == "die") {
+			report.addFault("%s: %s isn't installed, so PAM refuses whoever reaches this line", line.place, line.module)
+		}
+	}
+	stack.inspectPasswordLines(name, report)
 
 	if name == sshdService {
 		m.inspectSSH(ctx, stack, report)
 		return
 	}
+	m.inspectEmptyPasswords(name, stack, report) // sshd refuses those by itself
 	ends := stack.listAdmissions(situation{service: name}, proof{})
 	if len(ends) == 0 {
 		report.addFault("%s: nobody can sign in, because no path through its auth lines succeeds", path)
@@ -102,15 +113,16 @@ func (m Machine) inspectService(ctx context.Context, name string, report *Report
 // moduleFolders are the patterns of the folders from which distributions load modules.
 var moduleFolders = []string{"/usr/lib/*/security", "/usr/lib*/security", "/lib/*/security", "/lib*/security"}
 
-// inspectOwnLine checks that a line of our module can run, and reads the configuration that the caller tests.
-func (m Machine) inspectOwnLine(line entry, report *Report) {
+func (m Machine) isInstalled(module string) bool {
 	isIn := func(folder string) bool {
-		found, _ := filepath.Glob(filepath.Join(m.Root, folder, line.module)) // a bad pattern finds nothing
+		found, _ := filepath.Glob(filepath.Join(m.Root, folder, module)) // a bad pattern finds nothing
 		return len(found) > 0
 	}
-	if !isIn("/") && !slices.ContainsFunc(moduleFolders, isIn) {
-		report.addFault("%s: %s isn't installed, so nobody can sign in: install the package", line.place, line.module)
-	}
+	return isIn("/") || slices.ContainsFunc(moduleFolders, isIn)
+}
+
+// inspectOwnLine checks that a line of our module can run, and reads the configuration that the caller tests.
+func (m Machine) inspectOwnLine(line entry, report *Report) {
 	if option := line.findUnknownOption(); option != "" {
 		report.addFault("%s: the module has no option %q, so nobody can sign in", line.place, option)
 	}

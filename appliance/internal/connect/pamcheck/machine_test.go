@@ -25,7 +25,10 @@ const (
 func newMachine(t *testing.T, files map[string]string) Machine {
 	t.Helper()
 	m := Machine{Root: t.TempDir(), Config: "/etc/strongroom/pam.toml"}
-	files["/usr/lib/security/"+ownModule] = ""
+	installed := strings.Fields("strongroom unix sss deny permit faillock cap succeed_if other")
+	for _, name := range installed {
+		files["/usr/lib/security/pam_"+name+".so"] = ""
+	}
 	for name, text := range files {
 		path := filepath.Join(m.Root, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
@@ -75,6 +78,9 @@ func TestStackNeedsBothFactorsOnEveryPath(t *testing.T) {
 		"a misspelt option":         {usualPassword, included + "auth required pam_strongroom.so degub\n", `sudo:2: the module has no option "degub"`},
 		"a misspelt control":        {usualPassword, included + "auth requried pam_strongroom.so\n", "sudo:2 has the unknown control"},
 		"a module elsewhere":        {usualPassword, included + "auth required /opt/pam_strongroom.so\n", "isn't installed"},
+		"a removed module":          {"auth required pam_tally2.so\n" + usualPassword, inSubstack + code, "common-auth:1: pam_tally2.so isn't installed"},
+		"a removed optional module": {usualPassword + "-auth optional pam_mount.so\n", inSubstack + code, ""},
+		"a jump that is too short":  {strings.Replace(withDirectory, "success=2", "success=1", 1), inSubstack + code, "common-auth:1: nobody whom pam_unix.so"},
 		"a missing include":         {usualPassword, "@include other\n" + code, `includes "other"`},
 		"a loop of includes":        {included, included + code, "includes deep"},
 		"Windows line endings":      {usualPassword, included + "auth required pam_strongroom.so\r\n", "carriage return"},
@@ -150,5 +156,14 @@ func TestMatchBlocksAreFoundInIncludedFiles(t *testing.T) {
 		if got := [2]bool{blocks[1].isOnlyFor(exempt), blocks[2].isOnlyFor(exempt)}; got != want {
 			t.Errorf("--exempt %s covers the blocks: %v", names, got)
 		}
+	}
+}
+
+func TestEmptyPasswordIsNoFirstFactor(t *testing.T) {
+	for shadow, want := range map[string]string{"root::1:::::\nann:*:1:::::\n": "", "ann::1:::::\n": `nullok lets "ann"`} {
+		m := newMachine(t, map[string]string{
+			"/etc/pam.d/common-auth": usualPassword, "/etc/pam.d/sudo": inSubstack + code, "/etc/shadow": shadow,
+		})
+		expectFinding(t, m.Inspect(t.Context()), want)
 	}
 }

@@ -30,6 +30,8 @@ const (
 	success   = "success"
 	authError = "auth_err"
 	ignored   = "ignore"
+
+	moduleUnknown = "module_unknown"
 )
 
 // situation is what decides, besides the lines, how a stack runs.
@@ -39,6 +41,8 @@ type situation struct {
 	isAfterMethod bool
 	// hasOneText says that each prompt gets the same answer, as with the method "password" of sshd.
 	hasOneText bool
+	// watchedLine is the place of a first factor whose success the paths record. It can be empty.
+	watchedLine string
 }
 
 // outcome is one thing that a line can do.
@@ -52,6 +56,8 @@ func (e entry) listOutcomes(where situation, before proof) (all []outcome) {
 	name := e.moduleName()
 	isSwitchingUser := slices.Contains([]string{"su", "su-l", "runuser", "runuser-l"}, where.service)
 	switch {
+	case e.isMissing:
+		return []outcome{{moduleUnknown, before}}
 	case name == ownModule:
 		return e.listOwnOutcomes(where, before)
 	case name == "pam_permit.so":
@@ -68,6 +74,7 @@ func (e entry) listOutcomes(where situation, before proof) (all []outcome) {
 	case slices.Contains(firstFactorModules, name):
 		before.hasAskedPassword = true
 		passed.hasAskedPassword, passed.hasFirstFactor = true, true
+		passed.hasPassedWatchedLine = before.hasPassedWatchedLine || e.place == where.watchedLine
 		// They ignore only the users of other such modules, which then stand beside them.
 		results = slices.DeleteFunc(results, func(result string) bool { return result == ignored })
 	case !slices.Contains(otherModules, name):

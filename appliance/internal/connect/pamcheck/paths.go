@@ -15,6 +15,8 @@ type proof struct {
 	hasAskedPassword bool // rightly or wrongly answered
 	hasSplit         bool // our module has cut a code off the password
 	hasRunModule     bool // and it has failed
+
+	hasPassedWatchedLine bool // see situation
 	// diversion names the line that is to blame if the path succeeds without a code.
 	diversion string
 }

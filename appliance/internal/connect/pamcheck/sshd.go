@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -15,7 +16,6 @@ const (
 	methodsKeyword      = "authenticationmethods"
 	passwordMethod      = "password"
 	interactiveMethod   = "keyboard-interactive"
-	rootConnection      = "user=root,host=client.invalid,addr=192.0.2.1"
 	adviceForMatchBlock = `If that is meant, name its users in --exempt`
 )
 
@@ -25,9 +25,16 @@ var switchByMethod = map[string]string{
 	passwordMethod: "passwordauthentication", interactiveMethod: "kbdinteractiveauthentication",
 }
 
+// brokenSettingsPattern tells the complaints of sshd -T about its settings from those about the caller's rights.
+var brokenSettingsPattern = regexp.MustCompile(`cannot be satisfied| line \d+:`)
+
 // inspectSSH judges the settings for everybody, and each Match block by itself.
 func (m Machine) inspectSSH(ctx context.Context, auth stack, report *Report) {
 	general, err := m.askSSHD(ctx)
+	if err != nil && brokenSettingsPattern.MatchString(err.Error()) {
+		report.addFault("%s: sshd won't start, because %w", sshdConfig, err)
+		return
+	}
 	if err != nil {
 		report.addDoubt("the settings of sshd, because %v", err)
 		return
@@ -53,15 +60,42 @@ func (m Machine) inspectSSH(ctx context.Context, auth stack, report *Report) {
 		place = sshdConfig + " (neither it nor a file that it includes sets AuthenticationMethods)"
 	}
 	judgeSSHD(general, auth, place, report)
+	if lists := strings.Fields(general[methodsKeyword]); len(lists) > 1 && len(general.listWaysIn()) < len(lists) {
+		report.Notes = append(report.Notes, fmt.Sprintf("%s: sshd offers only %q, because another method is off", place, general.listWaysIn()))
+	}
 
 	for _, block := range blocks[1:] {
-		if block.changesMethods() && !block.isOnlyFor(m.Exempt) {
+		switch {
+		case block.isOnlyFor(m.Exempt):
+			m.inspectExemption(ctx, block, report)
+		case block.changesMethods():
 			own := &Report{}
 			judgeSSHD(general.overlay(block), auth, cmp.Or(block.places[methodsKeyword], block.place), own)
 			report.addOfMatchBlock(block, own)
 		}
 	}
 	m.inspectRoot(ctx, blocks[0], report)
+}
+
+// inspectExemption reports the users of a plain `Match User` block for whom an earlier block decides.
+func (m Machine) inspectExemption(ctx context.Context, block *sshdBlock, report *Report) {
+	wanted := block.settings[methodsKeyword]
+	if wanted == "" || len(block.criteria) != 2 || !strings.EqualFold(block.criteria[0], "user") {
+		return
+	}
+
+	for name := range strings.SplitSeq(block.criteria[1], ",") {
+		settings, err := m.askSSHD(ctx, "-C", describeConnection(name))
+		if err == nil && settings[methodsKeyword] != wanted {
+			report.addFault("%s has no effect: an earlier Match block gives %q the methods %q. Put the exemption before it",
+				block.places[methodsKeyword], name, settings[methodsKeyword])
+		}
+	}
+}
+
+// describeConnection returns a value for sshd -C.
+func describeConnection(user string) string {
+	return "user=" + user + ",host=client.invalid,addr=192.0.2.1"
 }
 
 func (b *sshdBlock) changesMethods() bool {
@@ -151,7 +185,7 @@ func (m Machine) inspectRoot(ctx context.Context, general *sshdBlock, report *Re
 	if slices.Contains(m.Exempt, "root") {
 		return
 	}
-	settings, err := m.askSSHD(ctx, "-C", rootConnection)
+	settings, err := m.askSSHD(ctx, "-C", describeConnection("root"))
 	if err != nil {
 		report.addDoubt("whether root can sign in, because %v", err)
 		return
@@ -159,7 +193,11 @@ func (m Machine) inspectRoot(ctx context.Context, general *sshdBlock, report *Re
 
 	needsNoPrompt := func(methods []string) bool { return !slices.ContainsFunc(methods, usesPAM) }
 	permission := settings["permitrootlogin"]
-	if permission == "yes" || permission == "no" || slices.ContainsFunc(settings.listWaysIn(), needsNoPrompt) {
+	if permission == "no" || slices.ContainsFunc(settings.listWaysIn(), needsNoPrompt) {
+		return
+	}
+	if permission == "yes" { // a verifier can't look an account up
+		report.OutOfScope = append(report.OutOfScope, "whether root, who needs a code, has one: try `strongroom connect pam --account root`")
 		return
 	}
 

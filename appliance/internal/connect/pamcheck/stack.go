@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +18,8 @@ type entry struct {
 	module  string            // empty for a substack
 	options []string
 	inner   stack
+
+	isMissing bool // the module isn't installed
 }
 
 // keywordControls has the meaning of each simple control, as pam.conf(5) states it.
@@ -97,7 +100,7 @@ func (m Machine) parseLine(place string, words []string, depth int) (stack, erro
 	if !isValid {
 		return nil, fmt.Errorf("%s has the unknown control %s, so PAM refuses everybody", place, words[1])
 	}
-	line := entry{place: place, actions: actions, module: words[2]}
+	line := entry{place: place, actions: actions, module: words[2], isMissing: !m.isInstalled(words[2])}
 	for _, option := range words[3:] {
 		line.options = append(line.options, strings.Trim(option, "[]"))
 	}
@@ -131,15 +134,20 @@ func parseControl(control string) (actions map[string]string, isValid bool) {
 	return actions, true
 }
 
-// listOwnLines returns the lines of our module, also those in substacks.
-func (s stack) listOwnLines() (own []entry) {
+// listModuleLines returns the lines that have a module, also those in substacks.
+func (s stack) listModuleLines() (lines []entry) {
 	for _, line := range s {
-		if line.moduleName() == ownModule {
-			own = append(own, line)
+		if line.module != "" {
+			lines = append(lines, line)
 		}
-		own = append(own, line.inner.listOwnLines()...)
+		lines = append(lines, line.inner.listModuleLines()...)
 	}
-	return own
+	return lines
+}
+
+// listOwnLines returns the lines of our module.
+func (s stack) listOwnLines() []entry {
+	return slices.DeleteFunc(s.listModuleLines(), func(line entry) bool { return line.moduleName() != ownModule })
 }
 
 func (e entry) moduleName() string { return path.Base(e.module) }
