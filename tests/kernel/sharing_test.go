@@ -113,7 +113,7 @@ func (m *machine) startCodes() {
 	m.run(`printf 'nodes = ["127.0.0.1:7300"]\ncredentials = "web"\nsocket = "/run/agent.sock"\n' >agent.toml
 		systemd-run --unit agent strongroom connect agent --config /root/agent.toml`)
 
-	for account, seed := range map[string]string{"bob": strings.Repeat("B", 32), "cyd": strings.Repeat("C", 32)} {
+	for account, seed := range map[string]string{"bob": strings.Repeat("BCDEFGHIJKLMNOPQ", 2), "cyd": strings.Repeat("CDEFGHIJKLMNOPQR", 2)} {
 		m.run(importToken(account, seed))
 		m.run(fmt.Sprintf("systemd-run --unit codes-%s -p StandardOutput=append:/root/outcomes /root/send-codes %[1]s %s",
 			account, seed))

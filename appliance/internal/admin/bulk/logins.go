@@ -66,12 +66,14 @@ func (l *logins) findAccount(login string) (string, error) {
 	return owner.Account, nil
 }
 
-// warnOfLoginsAsAccounts is for a file that names people as ann@acme.example or ACME\ann. Connectors with a directory look under the
-// person's login, so a token in a new account of that name would sign nobody in.
+// warnOfLoginsAsAccounts is for a file that names people as ann@acme.example, ACME\ann or Ann. Connectors with a directory look
+// under the person's login, so a token in a new account of that name would sign nobody in.
 func (i *FileImport) warnOfLoginsAsAccounts(rows []*Row) {
-	hasDomain := func(r *Row) bool { return r.hasNoAccount && strings.ContainsAny(r.Account, `@\`) }
-	if i.FindOwner == nil && slices.ContainsFunc(rows, hasDomain) {
-		i.Say("warning: some names have a domain, and no account. If people sign in through a directory, give --by-login and a " +
+	mayDiffer := func(r *Row) bool {
+		return r.hasNoAccount && (strings.ContainsAny(r.Account, `@\`) || r.Account != strings.ToLower(r.Account))
+	}
+	if i.FindOwner == nil && slices.ContainsFunc(rows, mayDiffer) {
+		i.Say("warning: some names have a domain or capitals, and no account. If people sign in through a directory, give --by-login and a " +
 			"--client-config with [ldap]. Otherwise, their sign-ins may look for other accounts than these")
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"strongroom.internal/appliance/internal/admin/tokenfile"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/appliance/internal/connect/sms"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/text"
 )
@@ -161,11 +162,19 @@ func (r *Row) addPhone(column string, line tabular.Row, country string) error {
 		return nil
 	}
 
+	if remark := line.FindDisuseRemark(); remark != "" {
+		r.Notes = append(r.Notes, fmt.Sprintf("a number is left out, because the column %q warns of it in line %d; "+
+			"--ignore-column overrides that", remark, line.Line))
+		return nil
+	}
+
 	number, err := parsePhoneNumber(line.Get(column), country, r)
 	label := line.Get("label")
 	switch {
 	case err != nil:
 		return err
+	case sms.IsPremiumRate(number):
+		return errors.New("the number is a premium-rate or shared-cost number, so it gets no SMS")
 	case len(label) > account.MaxText || strings.ContainsFunc(label, unicode.IsControl):
 		return fmt.Errorf("the label must have at most %d bytes and no control character", account.MaxText)
 	case len(r.phones) == account.MaxStepPhones:

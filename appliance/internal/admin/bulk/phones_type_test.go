@@ -13,6 +13,10 @@ func TestPhonesAreOrderedAndLeftOutByTheirType(t *testing.T) {
 		"account,number,SMS enabled\nann," + first + ",no\nann," + second + ",yes":            second,
 		"account,phone1,type1,phone2,type2\nann," + first + ",Landline," + second + ",Mobile": second,
 		"account,number,department\nann," + first + ",Office":                                 first,
+		"account,type,number\nann,lost," + first + "\nann,new," + second:                      second,
+		"account,label,number\nann,old - do not use," + first + "\nann,new," + second:         second,
+		"account,surname,number\nann,Lost," + first:                                           first,
+		"account,number\nann,+19005550169":                                                    "line 2: the number is a premium-rate or shared-cost number, so it gets no SMS",
 		"account,type,number\nann,Landline," + first:                                          "none of its numbers gets an SMS",
 	} {
 		rows, err := ReadPhones(strings.NewReader(file+"\n"), PhoneOptions{})

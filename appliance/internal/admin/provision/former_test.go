@@ -36,7 +36,7 @@ func newDisaster(t *testing.T, h hardware) *disaster {
 	x.pairServers()
 	x.createCluster()
 	giveOutFob(x.team)
-	rig.Write(t, x.alice.home+"/apps.csv", "account,secret,encoding,mode\ntom,"+strings.Repeat("44", 20)+",hex,totp\n")
+	rig.Write(t, x.alice.home+"/apps.csv", "account,secret,encoding,mode\ntom,"+strings.Repeat("4445464748494a4b4c4d", 2)+",hex,totp\n")
 	x.alice.run("", "account", "import", "apps.csv", "--create-accounts", "--credentials", "web").succeeds()
 	x.alice.run("", "backup", "make", "monday.backup").succeeds()
 

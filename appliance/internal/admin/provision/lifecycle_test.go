@@ -17,7 +17,7 @@ import (
 // fob is an HOTP token of the account ann, and the front-end that asks for its codes.
 type fob struct{ x *team }
 
-const fobSeed = "3333333333333333333333333333333333333333"
+const fobSeed = "33e1a7c409b85d62f07e3a91c54d28b6e0f7a133"
 
 func giveOutFob(x *team) fob {
 	x.approve(x.bob, "policy", "set", "acme", "allow_import=true", "--new-tenant")

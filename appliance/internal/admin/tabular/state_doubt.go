@@ -26,7 +26,7 @@ func (t *Table) checkStateColumns() error {
 	if len(surveys) == 0 {
 		return nil
 	}
-	for row := range t.previewRows() {
+	for row := range t.PreviewRows() {
 		if _, err := row.CheckInUse(); err == nil {
 			for _, survey := range surveys {
 				survey.addValue(cell{row.At(survey.index), row.Line})
@@ -62,7 +62,7 @@ func (t *Table) checkConditionsMatch() error {
 		}
 
 		values := wordSet{}
-		for row := range t.previewRows() {
+		for row := range t.PreviewRows() {
 			if !utf8.ValidString(row.At(column.index)) { // it may be the value that the flag names
 				return notUTF8InTable(fmt.Sprintf("line %d: %s", row.Line, t.describeValueIn(column.index)))
 			}
@@ -80,8 +80,8 @@ func (t *Table) checkConditionsMatch() error {
 	return nil
 }
 
-// previewRows returns the rows that can be split into their columns, without footers, and adds no notes.
-func (t *Table) previewRows() iter.Seq[Row] {
+// PreviewRows returns the rows that can be split into their columns, without footers, and adds no notes.
+func (t *Table) PreviewRows() iter.Seq[Row] {
 	return func(yield func(Row) bool) {
 		preview := *t
 		preview.Notes, preview.noted = nil, nil

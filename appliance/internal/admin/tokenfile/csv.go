@@ -2,6 +2,7 @@ package tokenfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"iter"
@@ -68,29 +69,18 @@ func readCSV(r io.Reader, o Options) iter.Seq2[tokenrecord.Record, error] {
 			f.repairRow = joinAutheliaIssuer
 		}
 		entra := detectTableFormat(t) == Entra
+		disabled := findDisabledLines(t)
 		return f.addTableRows(t, func(row tabular.Row, record *tokenrecord.Record) error {
 			record.Owner, record.Serial, record.Manufacturer = row.Get("account"), row.Get("serial"), row.Get("manufacturer")
 			if entra { // which wants a single quote in a UPN twice
 				record.Owner = strings.ReplaceAll(record.Owner, "''", "'")
 			}
-			if err := checkTokenInUse(row, record); err != nil {
+			if err := cmp.Or(checkTokenInUse(row, record), disabled.check(row)); err != nil {
 				return err
 			}
 			return parseRow(row, record)
 		})
 	})
-}
-
-// checkTokenInUse refuses a token that the old system doesn't accept. Otherwise, the import would make it work again.
-func checkTokenInUse(row tabular.Row, record *tokenrecord.Record) error {
-	isGuess, err := row.CheckInUse()
-	if err != nil {
-		return errors.New(err.Error() + leaveOutAdvice)
-	}
-	if isGuess {
-		record.Note("its status is not known; it is taken as active")
-	}
-	return nil
 }
 
 const autheliaHeader = "issuer,username,algorithm,digits,period,secret\n"

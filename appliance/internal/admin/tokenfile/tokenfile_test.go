@@ -76,8 +76,11 @@ func TestURIs(t *testing.T) {
 	}
 }
 
+// Longer seeds repeat these bytes.
+const eight, eightHex = "12345678", "3132333435363738"
+
 func TestCSV(t *testing.T) {
-	long := strings.Repeat("3132", 16)
+	long := strings.Repeat(eightHex, 4)
 	got, err := readAll(ReadCSV(strings.NewReader("\ufeffaccount,issuer,label,secret,encoding,mode,hash,digits,period,counter,serial\r\n" +
 		"ann,ACME,ann@acme.test," + twenty32 + ",,,,,,,\r\n" +
 		"ben,,," + long + ",hex,totp,sha-256,8,60,,T1\n" +
@@ -89,7 +92,7 @@ func TestCSV(t *testing.T) {
 	want := []seen{
 		{Row: 1, Line: 2, Owner: "ann", Issuer: "ACME", Label: "ann@acme.test", Params: totp6, Secret: twenty, Notes: []string{noteNoPeriod}},
 		{
-			Row: 2, Line: 3, Owner: "ben", Label: "T1", Serial: "T1", Secret: strings.Repeat("12", 16),
+			Row: 2, Line: 3, Owner: "ben", Label: "T1", Serial: "T1", Secret: strings.Repeat(eight, 4),
 			Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA256, Digits: 8, Period: 60},
 		},
 		{Row: 3, Line: 4, Owner: "carl, the third", Issuer: "ACME", Label: "H1", Serial: "H1", Params: hotp6, Counter: 7, Secret: twenty},
@@ -139,7 +142,7 @@ func TestCSVRefuses(t *testing.T) {
 }
 
 func TestLinOTP(t *testing.T) {
-	thirty2, sixty4 := strings.Repeat("31", 32), strings.Repeat("31", 64)
+	thirty2, sixty4 := strings.Repeat(eightHex, 4), strings.Repeat(eightHex, 8)
 	got, err := readAll(ReadLinOTP(strings.NewReader("#\n" +
 		"tok1, " + twentyHex + "\n" +
 		"tok2, " + twentyHex + ", totp, 6\n" +
@@ -159,12 +162,12 @@ func TestLinOTP(t *testing.T) {
 		{Row: 3, Line: 4, Label: "tok3", Serial: "tok3", Params: otp.Params{Mode: otp.HOTP, Hash: otp.SHA256, Digits: 8}, Secret: twenty, Notes: none},
 		{
 			Row: 4, Line: 5, Label: "tok4", Serial: "tok4", Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA256, Digits: 8, Period: 60},
-			Secret: strings.Repeat("1", 32), Notes: []string{noteHashByLength},
+			Secret: strings.Repeat(eight, 4), Notes: []string{noteHashByLength},
 		},
-		{Row: 5, Line: 6, Label: "tok5", Serial: "tok5", Params: totp6, Secret: strings.Repeat("1", 64), Notes: []string{noteNoPeriod}},
+		{Row: 5, Line: 6, Label: "tok5", Serial: "tok5", Params: totp6, Secret: strings.Repeat(eight, 8), Notes: []string{noteNoPeriod}},
 		{
 			Row: 6, Line: 7, Label: "tok6", Serial: "tok6", Params: otp.Params{Mode: otp.HOTP, Hash: otp.SHA512, Digits: 6},
-			Secret: strings.Repeat("1", 64), Notes: []string{noteHashByLength, noteNoCounter},
+			Secret: strings.Repeat(eight, 8), Notes: []string{noteHashByLength, noteNoCounter},
 		},
 		{Row: 7, Line: 8, Err: "its mode must be totp or hotp"},
 		{Row: 8, Line: 9, Err: "it has no secret"},
@@ -200,7 +203,7 @@ func TestPrivacyIDEA(t *testing.T) {
 		},
 		"imported": {
 			"token01, " + twentyHex + ", hotp, 6, 42\ntoken02, " + twentyHex + ", totp, 8, 60\n\ntoken03, " + twentyHex + "\n" +
-				"token04, " + strings.Repeat("31", 32) + ", totp, 6, 30\ntoken05, " + strings.Repeat("31", 28) + ", totp\n" +
+				"token04, " + strings.Repeat(eightHex, 4) + ", totp, 6, 30\ntoken05, " + strings.Repeat(eightHex, 4)[:56] + ", totp\n" +
 				"token06, " + twentyHex + ", tan, 1 2 3\n",
 			[]seen{
 				{Row: 1, Line: 1, Label: "token01", Serial: "token01", Params: hotp6, Counter: 42, Secret: twenty},
@@ -210,7 +213,7 @@ func TestPrivacyIDEA(t *testing.T) {
 				},
 				{Row: 3, Line: 4, Label: "token03", Serial: "token03", Params: hotp6, Secret: twenty, Notes: []string{none}},
 				{
-					Row: 4, Line: 5, Label: "token04", Serial: "token04", Secret: strings.Repeat("1", 32), Notes: []string{hashNote},
+					Row: 4, Line: 5, Label: "token04", Serial: "token04", Secret: strings.Repeat(eight, 4), Notes: []string{hashNote},
 					Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA256, Digits: 6, Period: 30},
 				},
 				{Row: 5, Line: 6, Err: "its hash must be SHA1, SHA256 or SHA512"},

@@ -63,3 +63,38 @@ func TestSerialLosesTheFractionOfATableTool(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaceholderIsNoSeed(t *testing.T) {
+	for secret, isSeed := range map[string]bool{
+		strings.Repeat("X", 32): false, strings.Repeat("A", 32): false, "REDACTED REDACTED": false,
+		"token was returned to stock": false, "SECRETREMOVEDBYEXPORTTOOLVERSION": false,
+		twenty32: true, "jbsw ydpe hpkp xpqr stuv wxyz ab": true,
+	} {
+		if got := readOnlyToken(t, ReadCSV, "account,secret\nann,"+secret+"\n"); (got.Err == "") != isSeed {
+			t.Errorf("%s: %+v", secret, got)
+		}
+	}
+}
+
+func TestRowThatDisablesATokenOrItsOwnerCountsForTheOthers(t *testing.T) {
+	const other = "JBSWY3DPEHPK3PXPMFRGGZDFMZTWQ2LK"
+	for _, c := range []struct {
+		column, secondRow string
+		isRefused         bool
+	}{
+		{"status", "bob," + strings.ToLower(twenty32) + ",2,stolen", true},
+		{"status", "ann,,1,stolen", true},
+		{"status", "ann," + other + ",2,terminated", true},
+		{"account status", "ann," + other + ",2,disabled", true},
+		{"label", "ann," + twenty32 + ",1,LOST do not use", true},
+		{"status", "ann," + other + ",2,stolen", false},
+		{"status", "ann," + other + ",1,revoked", false},
+		{"label", "ann," + other + ",2,Don't use", false},
+	} {
+		file := "account,secret,serial," + c.column + "\nann," + twenty32 + ",1,active\n" + c.secondRow + "\n"
+		all, err := readAll(ReadCSV(strings.NewReader(file)))
+		if err != nil || len(all) != 2 || strings.Contains(all[0].Err, "line 3 says") != c.isRefused || all[1].Err == "" {
+			t.Errorf("%+v: %+v, %v", c, all, err)
+		}
+	}
+}

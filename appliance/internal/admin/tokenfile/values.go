@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
@@ -101,6 +102,9 @@ func parseBase32Secret(s string, record *tokenrecord.Record) (*otp.Secret, error
 	if err := checkSecretIntact(s); err != nil {
 		return nil, err
 	}
+	if isSentence(s) {
+		return nil, errors.New("its secret is a remark, and not a seed: its words have different lengths")
+	}
 	secret, err := otp.ParseBase32(s)
 	if err == nil {
 		noteUnusualLength(s, record)
@@ -137,4 +141,15 @@ func checkSecretIntact(s string) error {
 			"start from the original")
 	}
 	return nil
+}
+
+// isSentence reports whether a text has only letters, in words of uneven length. A seed is written in equal groups.
+func isSentence(s string) bool {
+	words := strings.Fields(s)
+	if len(words) < 2 || strings.ContainsAny(s, "234567=") {
+		return false
+	}
+
+	size, last := len(words[0]), len(words)-1
+	return len(words[last]) > size || slices.ContainsFunc(words[:last], func(word string) bool { return len(word) != size })
 }

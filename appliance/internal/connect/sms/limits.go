@@ -36,8 +36,8 @@ func (c Countries) checkNumber(number string) (country string, ok bool) {
 	return country, slices.Contains(c, "*") || slices.Contains(c, country)
 }
 
-// isPremiumRate reports whether the number's owner earns from what is sent to it. No person's own phone has such a number.
-func isPremiumRate(number string) bool {
+// IsPremiumRate reports whether the number's owner earns from what is sent to it. No person's own phone has such a number.
+func IsPremiumRate(number string) bool {
 	parsed, err := phonenumbers.Parse(number, "")
 	if err != nil {
 		return false

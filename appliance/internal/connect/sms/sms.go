@@ -136,7 +136,7 @@ func (g *Gateway) deliver(ctx context.Context, message wire.Message) (outcome st
 	case isCode && !admitted: // notices go to confirmed numbers only
 		log.Warn("dropped: the number's country is not in countries")
 		return otherCountry
-	case isPremiumRate(number):
+	case IsPremiumRate(number):
 		log.Warn("dropped: the number is a premium-rate or shared-cost number")
 		return premiumRate
 	case g.limits.Charge(limits...):

@@ -24,7 +24,7 @@ func (g *Gateway) Test(ctx context.Context, channel, to string, report func(line
 		return errors.New("the number must be + and the country code, and digits only, such as +12025550123")
 	} else if country, ok := g.Countries.checkNumber(to); !ok {
 		return fmt.Errorf("the number's country %q is not in countries, so it gets no codes", country)
-	} else if isPremiumRate(to) {
+	} else if IsPremiumRate(to) {
 		return errors.New("the number is a premium-rate or shared-cost number, so it gets no messages")
 	} else if len(providers) == 0 {
 		return fmt.Errorf("no provider has a table [providers.%s]", channel)

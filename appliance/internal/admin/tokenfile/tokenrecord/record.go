@@ -74,6 +74,10 @@ func (r *Record) Finish() {
 		r.Fail(fmt.Sprintf("its secret has %d bytes; it must have %d to %d", n, otp.MinSecret, otp.MaxSecret))
 		return
 	}
+	if isPlaceholder(u.Secret.Reveal()) {
+		r.Fail("its secret is a placeholder, whose codes anybody could compute; export the file with its seeds")
+		return
+	}
 	if u.Counter < 0 || u.Counter > otp.MaxCounter {
 		r.Fail("its counter is out of bounds")
 		return
