@@ -92,6 +92,8 @@ type KnownSafe struct {
 	Keeper string `json:"keeper,omitzero" example:"alice"`
 	// The operator who knows its secrets. Absent if nobody was named.
 	SecretHolder string `json:"secret_holder,omitzero" example:"bob"`
+	// How often its secrets were replaced.
+	Renewals uint32 `json:"renewals,omitzero"`
 	// Its versions of the wrapping key.
 	Versions []uint32 `json:"versions"`
 }

@@ -108,6 +108,20 @@ func TestStatusNamesABlockedServerUntilItIsRemoved(t *testing.T) {
 	}
 }
 
+func TestStatusNamesASuspendedTenantUntilItIsReopened(t *testing.T) {
+	t.Parallel()
+	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir()})
+	x := r.Tenant(t)
+	startRADIUS(t, x, "vpn-1", "")
+	awaitStatus(t, r.Chassis[0], usersSignIn)
+
+	rig.Check(t, r.Approved(t.Context())(r.Operator.Suspend(t.Context(), wire.Suspension{Tenant: x.Name})))
+	awaitStatus(t, r.Chassis[0], `(?s)^strongroom: some or all users can't sign in\n.*vpn-1: .*its tenant is suspended`+
+		`.*the tenant \S+ is suspended`)
+	rig.Check(t, r.ApproveCommand(t, "tenant", "reopen", x.Name))
+	awaitStatus(t, r.Chassis[0], usersSignIn)
+}
+
 func TestStatusBlamesNoConnectorInARollingRestart(t *testing.T) {
 	t.Parallel()
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir()})
@@ -174,6 +188,11 @@ func TestSupportBundleHasEachNodeAndNoSecretOrName(t *testing.T) {
 				t.Errorf("%s lacks the status, or the log of %s", path, c.ID())
 			}
 		}
+	}
+	broken := rig.Write(t, dir+"/broken.toml", "[module]\npin_flie = 'pin'\n")
+	rig.Shell(t, dir, fmt.Sprint(rig.Binary(t), " cluster support-bundle typo.zip --config ", broken))
+	if all := readBundle(t, dir+"/typo.zip"); !strings.Contains(all, "pin_flie") {
+		t.Errorf("the bundle of a node with a typo has:\n%s", all)
 	}
 	if _, err := r.RunAs(t.Context(), monitor, "", "log", "entries"); err == nil {
 		t.Error("a monitor reads the log")

@@ -2,6 +2,7 @@ package health
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -86,9 +87,9 @@ func (f *recoveryFacts) describeRecovery() *wire.DisasterRecovery {
 		r.LastDrill.ReadOtherPlace = f.describeOtherSource() != ""
 	}
 	for _, s := range f.safes {
-		custodians := f.findCustodians(s.Safe)
+		custody := cmp.Or(machine.FindCustody(f.custody.Safes, s.Safe), &machine.Custody{})
 		r.Safes = append(r.Safes, wire.KnownSafe{
-			Keeper: custodians.Keeper, SecretHolder: custodians.Holder,
+			Keeper: custody.Custodians.Keeper, SecretHolder: custody.Custodians.Holder, Renewals: custody.Renewals,
 			Name: s.Name, Key: abbreviateKey(s.Safe), Approved: bytes.Equal(s.Safe, f.approved),
 			Current:  f.describeLag(&s) == "" && f.drills.FindFault(s.Safe) == machine.NoSafeFault,
 			Versions: s.Versions(),

@@ -192,12 +192,19 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 		if i := slices.IndexFunc(f.clients, func(c clientFacts) bool { return c.isSuspendedUnder(r.name) }); i >= 0 {
 			t.Fix = "It may be the suspended client " + f.clients[i].Identity +
 				". If so, switch it off, and don't admit its key."
+			if f.clients[i].isOfSuspendedTenant() {
+				t.Fix = "It may be " + f.clients[i].Identity + ", whose tenant is suspended. If so, don't admit its key."
+			}
 		}
 
 		found := f.now.Sub(r.at) < refusalWarning
 		if i := slices.IndexFunc(f.clients, func(c clientFacts) bool { return c.Identity == r.name && !c.Replaced }); i >= 0 {
 			c := &f.clients[i]
 			switch issued := c.Ends - c.KeyLifetime(); {
+			case c.Key == r.key && c.isOfSuspendedTenant():
+				t.StopsSignIns = c.SignsIn()
+				t.Text = "client " + r.name + ": it was rejected at " + formatTime(r.at) + ", because its tenant is suspended"
+				t.Fix = "Run `strongroom tenant reopen " + c.Tenant() + "`. If the tenant is to stay suspended, switch the client off."
 			case c.Key == r.key, c.state == machine.ClientSuspended, node.Moment(issued).After(r.at.Add(-time.Second)):
 				found = false // another rule reports it, or operators have decided, or it has had a new key since
 			case r.proven:
@@ -226,6 +233,11 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 // claims no more than that.
 func (c *clientFacts) isSuspendedUnder(name string) bool {
 	return c.state == machine.ClientSuspended && path.Base(c.Identity) == name
+}
+
+// isOfSuspendedTenant reports whether the client would work if its tenant were reopened.
+func (c *clientFacts) isOfSuspendedTenant() bool {
+	return c.state == machine.ClientSuspended && !c.Suspended
 }
 
 func checkCertificateEnd(f *facts) []wire.Trouble {

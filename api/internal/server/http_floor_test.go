@@ -16,7 +16,7 @@ func TestOnlyHealthAndStatusAreAnsweredBelowTheFloor(t *testing.T) {
 	t.Parallel()
 	n, _ := nodetest.NewBelowFloor(t, withBodies)
 	r := (&rig{Node: n}).over(t)
-	answered := []string{"GET /livez", "GET /readyz", "GET /v1/cluster", "GET /metrics"}
+	answered := []string{"GET /livez", "GET /readyz", "GET /v1/cluster", "GET /v1/diagnostics", "GET /metrics"}
 	pathValue := regexp.MustCompile(`\{.*?\}`)
 
 	for _, o := range allOperations() {

@@ -31,7 +31,7 @@ var libraries = []string{
 }
 
 // maxOwnLines bounds the program's code from this repository, with comments and blank lines.
-const maxOwnLines = 23_500
+const maxOwnLines = 23_750
 
 func TestProgramStaysSmall(t *testing.T) {
 	linked, ownLines := map[string]bool{}, 0

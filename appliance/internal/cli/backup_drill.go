@@ -72,6 +72,11 @@ func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.
 			s.WarnIfOnNode(ctx, seen.Nodes)
 		}
 	}
+	if unreached == nil {
+		if err := s.CheckHasPresentSecrets(seen); err != nil {
+			return nil, err
+		}
+	}
 
 	drill := &safe.Drill{}
 	if len(named) == 0 {

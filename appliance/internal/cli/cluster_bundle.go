@@ -35,13 +35,11 @@ The file has the names of hosts, tenants and clients. It has no PIN, key, seed o
 officer or an operator. It needs the key of an operator or a monitor. On a node, root needs none.`,
 		Example: "  strongroom cluster support-bundle support.zip",
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := o.newInspectorAnywhere(nodeConfig)
+			bundle, err := o.collectSupportBundle(c.Context(), nodeConfig)
 			if err != nil {
 				return err
 			}
-			defer in.close()
 
-			bundle := collectSupportBundle(c.Context(), in)
 			o.Warn(bundle.gaps...)
 			archive, err := bundle.encode()
 			if err != nil {
@@ -61,22 +59,33 @@ type supportBundle struct {
 	people []string // whose names are replaced
 }
 
-func collectSupportBundle(ctx context.Context, in *inspector) *supportBundle {
+func (o *connection) collectSupportBundle(ctx context.Context, nodeConfig string) (*supportBundle, error) {
 	b := &supportBundle{files: map[string]string{}}
-	if in.cluster == nil {
+	isOnNode := o.chooseNodeConfig(nodeConfig) != ""
+	if isOnNode {
 		b.addJournal(ctx)
 	}
+
+	in, err := o.newInspectorAnywhere(nodeConfig)
+	if err != nil && isOnNode { // a fault in the configuration has probably stopped the node
+		b.addGap("the status", err)
+		return b, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer in.close()
 
 	status, err := in.fetchClusterStatus(ctx)
 	if err != nil {
 		b.addGap("the status", err)
-		return b
+		return b, nil
 	}
 	b.addStatus(status)
 	for _, n := range status.Nodes {
 		b.addNode(ctx, in, n)
 	}
-	return b
+	return b, nil
 }
 
 func (b *supportBundle) addGap(what string, cause error) {

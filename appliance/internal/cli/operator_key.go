@@ -66,7 +66,8 @@ func loadOperatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
 	}
 	defer passphrase.Destroy()
 	if key, err = ssh.ParsePrivateKeyWithPassphrase(raw, passphrase.Reveal()); err != nil {
-		return nil, fmt.Errorf("opening the operator's key: wrong passphrase for %s", path)
+		return nil, fmt.Errorf("opening the operator's key: wrong passphrase for %s. "+
+			"If it is forgotten, see `strongroom operators key --help`", path)
 	}
 	return key, nil
 }

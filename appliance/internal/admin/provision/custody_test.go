@@ -59,6 +59,7 @@ func TestSafeGetsNewSecretsWhenTheirHolderLeaves(t *testing.T) {
 	x.alice.run(old[0]+"\n"+passphrase+"\n", "ceremony", "--safe", "safe").succeeds()
 	x.awaitStatusText("the former operator carol had the secrets of the safe")
 
+	rig.Shell(t, x.alice.home, "cp -a safe old-copy")
 	const next = "green-heron-compass-12"
 	renewal := x.startAtTerminal(map[string][]string{
 		"State key of the safe": {old[0]}, "Passphrase of the safe": {passphrase}, "Who holds": {"bob"},
@@ -77,6 +78,7 @@ func TestSafeGetsNewSecretsWhenTheirHolderLeaves(t *testing.T) {
 		t.Errorf("after the renewal:\n%s", status)
 	}
 
+	x.alice.run(old[0]+"\n"+passphrase+"\n", "backup", "verify", "--safe", "old-copy").fails("is an old copy")
 	for i, folder := range []string{"safe", "second"} {
 		key := []string{firstKey, rig.StateKey.FindString(copying.Shown())}[i]
 		x.alice.run(old[i]+"\n"+next+"\n", "backup", "verify", "--safe", folder).fails("state key doesn't open")

@@ -4,17 +4,20 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
@@ -142,6 +145,9 @@ func (s *Safe) RenewSecrets(ctx context.Context, next machine.Custodians) error 
 		}
 	}
 	if s.config.Module.Kind == config.TPM {
+		if s.pin == nil {
+			s.Say("first type the passphrase that the safe has had until now")
+		}
 		if err := s.AskOfficer(); err != nil {
 			return err
 		}
@@ -197,6 +203,25 @@ func (s *Safe) encryptApprovalKey(passphrase *hsm.Secret) error {
 		return err
 	}
 	return durable.WriteFile(s.PrivateApprovalKeyPath(), pem.EncodeToMemory(encrypted), 0o600)
+}
+
+// CheckHasPresentSecrets refuses a copy of a safe's folder from before that safe got new secrets. A drill with it would
+// prove nothing about the secrets that today's custodians have.
+func (s *Safe) CheckHasPresentSecrets(seen *wire.Cluster) error {
+	own, err := s.OwnCustody()
+	if err != nil || seen.Recovery == nil {
+		return nil // whoever needs the file reports its damage
+	}
+
+	key := sha256.Sum256(s.readPublicKey())
+	for _, known := range seen.Recovery.Safes {
+		if strings.HasPrefix(hex.EncodeToString(key[:]), known.Key) && own.Renewals < known.Renewals {
+			return fmt.Errorf("%s is an old copy of the safe %q, which has got new secrets since; nothing was done. Use the "+
+				"present folder, and destroy this one, because the former secrets still open it. If the present folder is lost, "+
+				"run `strongroom ceremony --renew-secrets` with this one", filepath.Dir(s.Path), known.Name)
+		}
+	}
+	return nil
 }
 
 // checkHasNoNewerSecrets refuses a copy that would give a safe the passphrase from before a renewal.

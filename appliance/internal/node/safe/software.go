@@ -36,8 +36,8 @@ type softwareTPM struct {
 const socketEnv = "STRONGROOM_SAFE_SOCKET"
 
 // errStateKey says that swtpm can't decrypt the state. It leaves the state as it is.
-var errStateKey = errors.New("the state key doesn't open this safe. Type the key that was shown when this safe was made. If it is " +
-	"right, the state is damaged: use a copy of the safe's folder")
+var errStateKey = errors.New("the state key doesn't open this safe. Type the key that was shown last, when this safe was made " +
+	"or got new secrets. If it is right, the state is damaged: use a second safe, or a copy of the safe's folder")
 
 // newStateKey returns 130 random bits, in groups that can be written down.
 func newStateKey() string {

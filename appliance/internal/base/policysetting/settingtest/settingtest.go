@@ -163,7 +163,8 @@ func makePolicy(t testing.TB, key string, value any) (policy wire.Policy) {
 
 	name := path[len(path)-1]
 	parent[name] = value
-	if items, isList := value.([]string); value == nil || (isList && len(items) == 0) {
+	isKeptIfAbsent := name == "rule_exemptions"
+	if items, isList := value.([]string); value == nil || (isList && len(items) == 0 && !isKeptIfAbsent) {
 		delete(parent, name)
 	}
 
