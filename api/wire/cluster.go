@@ -36,8 +36,6 @@ type Cluster struct {
 	OfficersWithoutAccount []string `json:"officers_without_account,omitzero"`
 	// The tenants that have access rules, and clients that are exempt from them.
 	RuleExemptions []RuleExemption `json:"rule_exemptions,omitzero"`
-	// The tenants whose clients are all rejected.
-	SuspendedTenants []string `json:"suspended_tenants,omitzero"`
 	// How often the operators have changed.
 	Roster      uint32      `json:"roster,omitzero"`
 	WrappingKey WrappingKey `json:"wrapping_key"`

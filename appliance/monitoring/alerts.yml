@@ -23,7 +23,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A kind of connector, such as RADIUS or the portal, has no ready server left.
+          summary: A kind of connector, such as RADIUS or the portal, has no ready server left, or a tenant is suspended.
           runbook: Run `strongroom cluster status`. It names the connector and the cause. See "Connectors" in monitoring.md.
       - alert: StrongroomConnectorFails
         expr: max by (job) (strongroom_troubles{cause="connector-fails"} unless on (job, instance) strongroom_ready == 0) > 0

@@ -116,8 +116,7 @@ func TestStatusNamesASuspendedTenantUntilItIsReopened(t *testing.T) {
 	awaitStatus(t, r.Chassis[0], usersSignIn)
 
 	rig.Check(t, r.Approved(t.Context())(r.Operator.Suspend(t.Context(), wire.Suspension{Tenant: x.Name})))
-	awaitStatus(t, r.Chassis[0], `(?s)^strongroom: some or all users can't sign in\n.*vpn-1: .*its tenant is suspended`+
-		`.*the tenant \S+ is suspended`)
+	awaitStatus(t, r.Chassis[0], `^strongroom: some or all users can't sign in\n.*1\. critical: the tenant \S+ is suspended`)
 	rig.Check(t, r.ApproveCommand(t, "tenant", "reopen", x.Name))
 	awaitStatus(t, r.Chassis[0], usersSignIn)
 }

@@ -214,6 +214,27 @@ func findDownServices(f *facts) (all []wire.Trouble) {
 	return all
 }
 
+// findSuspendedTenants reports those whose clients would otherwise sign users in. Their keys can't be renewed, so a tenant
+// that is closed for good drops out by itself.
+func findSuspendedTenants(f *facts) (all []wire.Trouble) {
+	var tenants []string
+	for _, c := range f.clients {
+		hasValidKey := !c.Replaced && f.now.Before(node.Moment(min(c.Ends, c.RenewUntil)))
+		if c.isOfSuspendedTenant() && c.SignsIn() && hasValidKey && !slices.Contains(tenants, c.Tenant()) {
+			tenants = append(tenants, c.Tenant())
+		}
+	}
+
+	for _, tenant := range tenants {
+		all = append(all, wire.Trouble{
+			Severity: wire.SeverityCritical, StopsSignIns: true, Subject: "tenant " + tenant,
+			Text: "the tenant " + tenant + " is suspended, so its clients are rejected",
+			Fix:  "Run `strongroom tenant reopen " + tenant + "`. If it is closed for good, suspend its clients too.",
+		})
+	}
+	return all
+}
+
 // findFailingConnectors reports those whose service has another server that is ready.
 func findFailingConnectors(f *facts) (all []wire.Trouble) {
 	for _, c := range f.connectors {

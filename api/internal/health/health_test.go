@@ -29,7 +29,14 @@ func TestTroubleRules(t *testing.T) {
 	at := func(days int) account.Time { return account.Time(in(days).UnixMilli()) }
 	const web, auditor = "spiffe://test/tenant/acme/frontend/web", "spiffe://test/auditor/ada"
 	one := func(identity string, state machine.ClientState, ends, admitted int, inUse bool) []clientFacts {
-		return []clientFacts{{machine.Client{Identity: identity, Key: [32]byte{1}, Ends: at(ends), RenewUntil: at(admitted)}, state, inUse}}
+		client := machine.Client{Identity: identity, Key: [32]byte{1}, Ends: at(ends), RenewUntil: at(admitted)}
+		client.Suspended = state == machine.ClientSuspended
+		return []clientFacts{{client, state, inUse}}
+	}
+	ofSuspendedTenant := func(ends int) []clientFacts {
+		clients := one(web, machine.ClientSuspended, ends, 99, true)
+		clients[0].Suspended = false
+		return clients
 	}
 	restore, yesterday := account.Epoch{Number: 2, Gap: at(-1)}, []refusedKey{{name: web, at: in(-1)}}
 	for name, c := range map[string]struct {
@@ -48,6 +55,8 @@ func TestTroubleRules(t *testing.T) {
 		"admitted after backup":  {facts{refused: []refusedKey{{name: web, at: now}, {name: web, at: now}}, epoch: restore}, "clients-refused"},
 		"keeps its old key":      {facts{refused: []refusedKey{{name: web, at: now, proven: true}, {name: web, at: now}}, clients: one(web, machine.ClientWorking, 6, 99, true)}, "clients-refused!"},
 		"suspended instead":      {facts{refused: yesterday, epoch: restore, clients: one(web, machine.ClientSuspended, 4, 99, true)}, ""},
+		"tenant is suspended":    {facts{clients: ofSuspendedTenant(4)}, "service-down!"},
+		"tenant is long closed":  {facts{clients: ofSuspendedTenant(-1)}, ""},
 		"codes are under way":    {facts{waiting: []waitingNotices{{tenant: "acme", to: machine.ToGateway, since: now}}}, ""},
 		"codes wait":             {facts{waiting: []waitingNotices{{tenant: "acme", to: machine.ToGateway, since: in(-1)}}}, "codes-undelivered!"},
 		"notices wait":           {facts{waiting: []waitingNotices{{tenant: "acme", to: machine.ToFrontend, since: in(-1)}}}, "notices-wait"},

@@ -10,6 +10,7 @@ import (
 
 func TestRefusedKeyWithASuspendedClientsNameIsNotToBeAdmitted(t *testing.T) {
 	desk := clientFacts{state: machine.ClientSuspended}
+	desk.Suspended = true
 	desk.Identity = "spiffe://strongroom.example/tenant/acme/helpdesk/desk"
 	now := time.Now()
 	f := &facts{now: now, clients: []clientFacts{desk}, refused: []refusedKey{{key: [32]byte{1}, name: "desk", at: now}}}

@@ -21,7 +21,7 @@ var troubleRules = []struct {
 	{cause: "client-key-ends", find: forEachClient(checkRenewalOverdue)},
 	{cause: "client-admission-ends", find: forEachClient(checkAdmissionEnd)},
 	{cause: "clients-refused", find: findRefusedClients},
-	{cause: "service-down", find: findDownServices},
+	{cause: "service-down", find: func(f *facts) []wire.Trouble { return append(findDownServices(f), findSuspendedTenants(f)...) }},
 	{cause: "connector-fails", find: findFailingConnectors},
 	{cause: "codes-undelivered", find: findUndeliveredTo(machine.ToGateway)},
 	{cause: "notices-wait", find: findUndeliveredTo(machine.ToFrontend)},
@@ -201,10 +201,6 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 		if i := slices.IndexFunc(f.clients, func(c clientFacts) bool { return c.Identity == r.name && !c.Replaced }); i >= 0 {
 			c := &f.clients[i]
 			switch issued := c.Ends - c.KeyLifetime(); {
-			case c.Key == r.key && c.isOfSuspendedTenant():
-				t.StopsSignIns = c.SignsIn()
-				t.Text = "client " + r.name + ": it was rejected at " + formatTime(r.at) + ", because its tenant is suspended"
-				t.Fix = "Run `strongroom tenant reopen " + c.Tenant() + "`. If the tenant is to stay suspended, switch the client off."
 			case c.Key == r.key, c.state == machine.ClientSuspended, node.Moment(issued).After(r.at.Add(-time.Second)):
 				found = false // another rule reports it, or operators have decided, or it has had a new key since
 			case r.proven:

@@ -119,9 +119,6 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 	if w.RuleExemptions, err = node.View(a.node, listRuleExemptions); err != nil {
 		return nil, err
 	}
-	if w.SuspendedTenants, err = node.View(a.node, machine.State.SuspendedTenants); err != nil {
-		return nil, err
-	}
 	if w.SafeKey, err = node.View(a.node, machine.State.Safe); err != nil {
 		return nil, err
 	}

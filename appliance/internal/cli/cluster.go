@@ -190,9 +190,6 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 	in.askAboutUnreachable(ctx, s)
 	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
 	s.Notes = slices.Concat(s.listBackupPlaceNotes(), s.listUncheckedConnectors(), s.listTheftNotes(), s.listCustodyNotes())
-	for _, tenant := range seen.SuspendedTenants {
-		s.Notes = append(s.Notes, fmt.Sprintf("the tenant %s is suspended, so nobody signs in there", tenant))
-	}
 	for _, exemption := range seen.RuleExemptions {
 		s.Notes = append(s.Notes, policyfile.DescribeExemption(exemption))
 	}
