@@ -53,9 +53,21 @@ func TestTheConsoleByKeyboard(t *testing.T) {
 	walkConsole(t, func(b tab, page string) { b.shoot(page, light, dark) })
 }
 
+// retireConnectors suspends the portals of earlier tests, which the console would report as silent.
+func (r *lab) retireConnectors(t *testing.T) {
+	seen, err := r.Operator.GetCluster(t.Context())
+	rig.Check(t, err)
+	for _, c := range seen.Connectors {
+		if c.Kind != "" {
+			rig.Check(t, r.Approved(t.Context())(r.Operator.Suspend(t.Context(), wire.Suspension{Client: c.Client})))
+		}
+	}
+}
+
 // walkConsole goes through all pages without a pointer, and calls visit on each.
 func walkConsole(t *testing.T, visit func(b tab, page string)) {
 	r := power(t)
+	r.retireConnectors(t)
 	x := r.Tenant(t)
 	alice := x.Person()
 	b, dir := r.console(t)

@@ -151,7 +151,8 @@ ask_password = true
 }
 
 func explainRules(r *reader) {
-	r.write("rules.toml", "[[rules]]\nname = \"away\"\nexcept_networks = [\"192.0.2.0/24\"]\nremember_days = 1\n")
+	r.write("rules.toml", "rule_exemptions = [\"web\"]\n"+
+		"[[rules]]\nname = \"away\"\nexcept_networks = [\"192.0.2.0/24\"]\nremember_days = 1\n")
 	r.run("strongroom policy set acme --file rules.toml")
 	r.signIn("ann")
 	r.replace("connect explain", "connect explain --config etc/strongroom/portal.toml")

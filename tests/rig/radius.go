@@ -27,6 +27,7 @@ func (x *Tenant) Gateway(accepts ...string) Gateway {
 network = "127.0.0.1/32"
 secret_file = "secret"
 service = "vpn"
+gateway_checks_password = true
 accepts = ["%s"]`, strings.Join(accepts, `", "`))), x.t}
 }
 

@@ -79,6 +79,8 @@ func adviceForProblem(p *client.Problem) string {
 			"A second one would let its user get around their second factor by typing their name differently."
 	case p.Named("not-approved"), p.Named("no-keys"), p.Named("invitation"), p.Named("no-officer"), strings.Contains(p.Title, "--tenant"):
 		return "" // says itself what to do
+	case p.Named("rules-ignored"):
+		return `This command applies no access rules. Use the key of an exempt client: see "Exempt a client" in rules.md.`
 	case p.Named("unknown-client"):
 		return refusedKeyAdvice[p.Title]
 	case p.Status == http.StatusForbidden:

@@ -76,6 +76,10 @@ func New(c Config) (*Server, error) {
 		if err := k.RequirePasswordCheck(c.Directory != nil); err != nil {
 			return nil, fmt.Errorf("making a RADIUS server: client %d: %w", i+1, err)
 		}
+		if k.IsPasswordUnchecked(c.Directory != nil) {
+			c.Log.Warn("nobody is known to check the password at this gateway, so a code alone may get people in. "+
+				`See "Who checks the password" in radius.md`, "network", k.Network, "service", k.Service)
+		}
 	}
 	if c.Count == nil {
 		c.Count = func(string) {}
