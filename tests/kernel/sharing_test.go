@@ -239,7 +239,7 @@ func checkBesideNode(m *machine) {
 }
 
 func leaveIdleSession(m *machine) {
-	enrol := importToken("dee", strings.Repeat("D", 32))
+	enrol := importToken("dee", strings.Repeat("DEFGHIJKLMNOPQRS", 2))
 	m.run(`tpm2_startauthsession -S idle
 		systemctl kill --signal STOP 'codes-*'; ./use-up-context-gap; systemctl kill --signal CONT 'codes-*'`)
 

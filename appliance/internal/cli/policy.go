@@ -142,8 +142,12 @@ rule_exemptions get their defaults. To see the difference first, add --dry-run.`
 
 // warnOfShutOutClients names the clients that have to apply the access rules after a change of the tenant's policy.
 func (o *connection) warnOfShutOutClients(q request, tenant *wire.Tenant, present, wanted *account.Policy) error {
-	if !wanted.HasEnforcedRules() || !policyfile.HasRuleExemptions(tenant.Policy) {
+	if !wanted.HasEnforcedRules() {
 		return nil
+	}
+	seen, err := q.GetCluster(q.ctx) // a new tenant's policy doesn't show the feature level
+	if err != nil || seen.FeatureLevel < account.LevelRuleExemptions {
+		return err
 	}
 	known, err := q.GetClients(q.ctx)
 	if err != nil {

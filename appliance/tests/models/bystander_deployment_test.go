@@ -63,7 +63,7 @@ func startDeployment(t *testing.T) *deployment {
 	d.startConnectors()
 
 	// company.toml has no section for these two clients.
-	d.Frontend = d.admitClient("frontend", "application", "--until-suspended")
+	d.Frontend = d.admitClient("frontend", "application", "--until-suspended", "--exempt-from-rules")
 	d.admitClient("verifier", "pam", "--until-suspended")
 	bothServers := fmt.Sprintf(`urls = ["ldaps://%s", `, d.firstDirectoryServer.Address)
 	ldap := strings.Replace(d.Directory.Table(), "urls = [", bothServers, 1)
@@ -170,9 +170,9 @@ func (d *deployment) startRADIUS() {
 }
 
 // admitClient has operators admit a client, whose folder gets its name.
-func (d *deployment) admitClient(role, name, lifetimeFlag string) *client.Client {
-	d.runAsOperators("client", "admit", "--tenant", site.Tenant, "--role", role, "--name", name,
-		lifetimeFlag, "--out", d.path(name))
+func (d *deployment) admitClient(role, name string, flags ...string) *client.Client {
+	command := []string{"client", "admit", "--tenant", site.Tenant, "--role", role, "--name", name, "--out", d.path(name)}
+	d.runAsOperators(append(command, flags...)...)
 
 	admitted := d.openClient(firmwaresim.Credentials{Dir: d.path(name)})
 	client.Folder(d.path(name)).RenewWhenRefused(admitted, func(error) {})

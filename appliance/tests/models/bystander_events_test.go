@@ -113,7 +113,7 @@ func (h *bystanderHistory) awaitSigning() {
 // checkOperatorActions has two operators admit a client, and one suspend it.
 func (h *bystanderHistory) checkOperatorActions() {
 	name := h.makeName("kiosk")
-	kiosk := h.admitClient("verifier", name, "--lifetime=30d")
+	kiosk := h.admitClient("verifier", name, "--lifetime=30d", "--exempt-from-rules")
 	rig.Check(h.t, kiosk.CanVerify(h.t.Context()))
 
 	h.runAsOperators("client", "suspend", "spiffe://"+h.rack.TrustDomain()+"/tenant/"+site.Tenant+"/verifier/"+name)

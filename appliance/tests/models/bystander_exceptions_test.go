@@ -99,7 +99,7 @@ func (h *bystanderHistory) checkAlertRule(e lockoutException) {
 }
 
 func (h *bystanderHistory) passSignedEndDate() bool {
-	u, pilot := h.findUser(steadyAccount), h.admitClient("verifier", "pilot", "--lifetime=3d")
+	u, pilot := h.findUser(steadyAccount), h.admitClient("verifier", "pilot", "--lifetime=3d", "--exempt-from-rules")
 	rig.Check(h.t, h.runWithKey(h.path("pilot"), "client", "renew"))
 	rig.Check(h.t, u.signInAtAPI(h.t.Context(), pilot, u.readCode()))
 
