@@ -91,7 +91,7 @@ func TestHTMLManual(t *testing.T) {
 	})
 	t.Run("answers odd queries", func(t *testing.T) {
 		b := open(t, "index.html")
-		b.fill(field, "<qqq zzz=xxxx> ( [ \\")
+		b.fill(field, "<qqq zzz=qzqz> ( [ \\")
 		b.see("#_results", "Nothing found")
 		b.fill(field, strings.Repeat("phone ", 100))
 		b.see("#_results", "at most 200 characters")
