@@ -66,11 +66,14 @@ func (s *Server) Run(ctx context.Context) error {
 			s.API.Close()
 			grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 			defer cancel()
-			if err := server.Shutdown(grace); err != nil {
-				_ = server.Close()
-				return fmt.Errorf("shutting down %v: %w", listener.Addr(), err)
+			if err := server.Shutdown(grace); !errors.Is(err, context.DeadlineExceeded) {
+				return err
 			}
-			return nil
+
+			// A client that stays is no failure of the node's. One whose handshake ended during the shutdown was never
+			// asked to leave.
+			s.API.log.Warn("closing the connections that are still open", "address", listener.Addr(), "after", shutdownTimeout)
+			return server.Close()
 		})
 	}
 	return group.Wait()
