@@ -47,6 +47,9 @@ type NewSignIn struct {
 	Browser Secret `json:"browser,omitzero" minLength:"16" maxLength:"128"`
 	// The token that the browser got when it became trusted. If it is still good, no code is needed.
 	BrowserToken Secret `json:"browser_token,omitzero" maxLength:"256"`
+	// The id of the account's running recovery, if you have asked the user and it is theirs. A trusted browser or device
+	// then signs in without cancelling it. A code or a passkey cancels it in any case.
+	KeepRecovery string `json:"keep_recovery,omitzero" maxLength:"64"`
 	// Answer with the options for a passkey, if the tenant has passkeys. Not with the purpose legacy.
 	Passkey *PasskeyRequest `json:"passkey,omitzero"`
 	// With the purpose browser or change.
@@ -165,8 +168,8 @@ type Decision struct {
 	Signed *Signed `json:"signed,omitzero"`
 	// For a recovery: the code that was sent to a phone.
 	Code Secret `json:"code,omitzero" maxLength:"32" example:"392886"`
-	// For confirm: evidence that you checked yourself. password: the user knows the password. email: they answered a
-	// message to an address that you knew before.
+	// Evidence that you checked yourself. password: the user knows the password. email, only for confirm: they answered
+	// a message to an address that you knew before.
 	Vouched string `json:"vouched,omitzero" enum:"password,email"`
 }
 

@@ -129,6 +129,10 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 		next.Access.Recovery.clearCode()
 		result.outcome = Accepted
 	default:
+		if q.Act == RecoveryCancel && policy.Level < LevelRecoveryChoices {
+			result.outcome = RefusedByPolicy
+			return saveAndRemember(next, cmd, result)
+		}
 		result.outcome = Done // the front-end vouches for it
 	}
 

@@ -51,6 +51,11 @@ var accessKinds = map[string]func(*hand) *Command{
 	},
 }
 
+// keptRecovery is what the user of a trusted browser calls their own: no recovery, the last one, or another.
+func (h *hand) keptRecovery() string {
+	return evenly([]string{"", h.s.Access.Recovery.ID, "nobody"}).Draw(h.rt, "kept recovery")
+}
+
 // act is one act on the recovery that was started last, or on another that is none of this account's.
 func (h *hand) act(act RecoveryActKind) {
 	r := &h.s.Access.Recovery
@@ -70,7 +75,7 @@ func (h *hand) act(act RecoveryActKind) {
 	}
 	kinds := EvidenceKinds[:]
 	if act == RecoveryCancel {
-		kinds = kinds[:2]
+		kinds = kinds[:3]
 	}
 	switch q.Kind = evenly(kinds).Draw(h.rt, "evidence"); q.Kind {
 	case DeviceEvidence:

@@ -27,6 +27,7 @@ var browserKinds = map[string]func(*hand) *Command{
 		case h.in(8):
 			q.N, q.Genuine = q.N+1, false // made up
 		}
+		q.KeptRecovery = h.keptRecovery()
 		h.c.CheckBrowser = q
 		return h.c
 	},
@@ -47,6 +48,7 @@ var browserKinds = map[string]func(*hand) *Command{
 	"CheckDevice": func(h *hand) *Command {
 		q := &CheckDevice{Device: h.credential(), Challenge: h.secret(MinChallenge), Time: h.now}
 		q.Signature = h.signed(h.about("", string(q.Challenge), q.Device, "here"), q.Time)
+		q.KeptRecovery = h.keptRecovery()
 		h.c.CheckDevice = q
 		return h.c
 	},

@@ -191,3 +191,10 @@ const LevelRuleExemptions = 10
 
 // LevelPhoneImports is the feature level from which a node may propose ImportPhones.
 const LevelPhoneImports = 10
+
+// LevelRecoveryChoices is the feature level from which a node may set KeptRecovery of CheckBrowser and CheckDevice, and
+// cancel a recovery on a front-end's word.
+const LevelRecoveryChoices = 10
+
+// LevelSecondTokens is the feature level from which a node may set Invite.KeepsEarlier.
+const LevelSecondTokens = 10

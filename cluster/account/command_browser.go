@@ -40,8 +40,10 @@ type CheckBrowser struct {
 	Genuine bool   `cbor:"4,keyasint,omitempty"`
 	MACs    uint32 `cbor:"5,keyasint,omitempty"`
 	// IssuesMAC is true if the next token is a MAC, which MACs includes. It needs LevelBrowserMACs.
-	IssuesMAC bool        `cbor:"6,keyasint,omitempty"`
-	Session   *NewSession `cbor:"100,keyasint,omitempty"`
+	IssuesMAC bool `cbor:"6,keyasint,omitempty"`
+	// KeptRecovery is the id of a recovery that the user calls their own, so that this sign-in doesn't cancel it.
+	KeptRecovery string      `cbor:"7,keyasint,omitempty"`
+	Session      *NewSession `cbor:"100,keyasint,omitempty"`
 }
 
 func (*CheckBrowser) operationName() string { return "verify-browser" }
@@ -49,6 +51,7 @@ func (*CheckBrowser) operationName() string { return "verify-browser" }
 func (q *CheckBrowser) validate(v *validation) {
 	q.Session.validate(v)
 	v.checkText("browser", q.ID, 0, MaxID)
+	v.checkText("recovery", q.KeptRecovery, 0, MaxID)
 	v.check(len(q.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	v.check(q.ID != "" || !q.Genuine && q.N == 0, "browser", "has token fields but no id")
 	v.check(!q.IssuesMAC || q.MACs > 0, "browser", "its MACs must include that of the next token")

@@ -8,6 +8,8 @@ type CheckDevice struct {
 	Time      Time        `cbor:"3,keyasint"` // of the device's clock, as it was signed; nothing depends on it
 	Signature []byte      `cbor:"4,keyasint"` // ECDSA P-256 with SHA-256, ASN.1 DER
 	Session   *NewSession `cbor:"100,keyasint,omitempty"`
+
+	KeptRecovery string `cbor:"5,keyasint,omitempty"` // as in CheckBrowser
 }
 
 func (*CheckDevice) operationName() string { return "verify-device" }
@@ -15,6 +17,7 @@ func (*CheckDevice) operationName() string { return "verify-device" }
 func (q *CheckDevice) validate(v *validation) {
 	q.Session.validate(v)
 	v.checkText("device", q.Device, 1, MaxID)
+	v.checkText("recovery", q.KeptRecovery, 0, MaxID)
 	v.check(len(q.Challenge) >= MinChallenge && len(q.Challenge) <= MaxChallenge,
 		"challenge", "must have 16 to 64 bytes")
 	v.checkSignature(q.Time, q.Signature)

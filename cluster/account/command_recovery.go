@@ -52,8 +52,8 @@ func (q *RecoveryAct) validate(v *validation) {
 	proves := q.Act == RecoveryEvidence || q.Act == RecoveryCancel
 	v.check(proves == (q.Kind != InvalidEvidence) && int(q.Kind) < len(evidenceNames),
 		"evidence", "is unknown, missing, or not allowed with this action")
-	v.check(q.Act != RecoveryCancel || q.Kind == PhoneCodeEvidence || q.Kind == DeviceEvidence,
-		"evidence", "must be a phone code or a device signature to cancel a recovery")
+	v.check(q.Act != RecoveryCancel || q.Kind != EmailEvidence,
+		"evidence", "must be a phone code, a device signature or the password to cancel a recovery")
 	v.check((q.Act == RecoverySend) == (q.Phone != ""), "phone", "is required to send a code, and not allowed otherwise")
 	v.check(!q.Voice || q.Act == RecoverySend, "voice", "is only allowed when sending a code")
 	v.checkText("phone", q.Phone, 0, MaxID)
@@ -99,7 +99,7 @@ const (
 	InvalidRecoveryAct RecoveryActKind = iota
 	RecoverySend                       // send a code to a phone
 	RecoveryEvidence
-	RecoveryCancel   // by the owner, with a device or a phone
+	RecoveryCancel   // by the owner, with a device, a phone or the password
 	RecoveryWithdraw // by the front-end
 	RecoveryClaim    // ask for the grant of a recovery that is ready
 )

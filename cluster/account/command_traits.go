@@ -125,6 +125,17 @@ func (c *Command) findRequestedSession(prev *State) *NewSession {
 	return nil
 }
 
+// findKeptRecovery returns the id of the recovery that the user of a trusted browser or device calls their own, or "".
+func (c *Command) findKeptRecovery() string {
+	switch {
+	case c.CheckBrowser != nil:
+		return c.CheckBrowser.KeptRecovery
+	case c.CheckDevice != nil:
+		return c.CheckDevice.KeptRecovery
+	}
+	return ""
+}
+
 // NeedsSessions reports whether Apply reads State.Sessions for this command.
 func (c *Command) NeedsSessions(state *State) bool {
 	return c.IssueToken != nil || c.EndSession != nil || c.Delete != nil || len(c.StepUpSignature) > 0 ||

@@ -68,13 +68,18 @@ func (d *Decision) cancelRecovery(policy Policy, cmd *Command, by, how string) {
 
 // cancelRecoveryAndRemoval cancels a running account recovery, and a pending removal of the account or its last factor,
 // because the owner has just signed in. by is the credential or channel that they used. d.Next must be set.
+//
+// A trusted browser can't add a factor. So its user may still need the recovery, and can keep it by naming it.
 func (d *Decision) cancelRecoveryAndRemoval(policy Policy, cmd *Command, by string) {
 	next := d.Next
 	if next == nil || d.Entry == nil || next.Phantom {
 		return
 	}
 	d.cancelRemoval(cmd, "by a sign-in")
-	if next.Access.Recovery.Running(next.Time) {
+
+	recovery := &next.Access.Recovery
+	isKept := policy.Level >= LevelRecoveryChoices && cmd.findKeptRecovery() == recovery.ID
+	if recovery.Running(next.Time) && !isKept {
 		d.cancelRecovery(policy, cmd, by, "by a sign-in")
 	}
 }

@@ -48,7 +48,7 @@ type RecoveryEnd uint8
 const (
 	InvalidRecoveryEnd RecoveryEnd = iota
 	RecoveryEndCompleted
-	RecoveryEndCancelled // by the owner, with a device, a phone or a sign-in
+	RecoveryEndCancelled // by the owner, with a device, a phone, the password or a sign-in
 	RecoveryEndWithdrawn // by the front-end
 )
 

@@ -18,11 +18,12 @@ under way, and was not changed) or too_soon.`, (*API).startRecovery).withStatusC
 	newOperation("GET /v1/accounts/{account}/recoveries/{id}", verifier|enroller|helpdesk, "get-recovery", "Read a recovery", `
 The id latest is the newest one.`, (*API).getRecovery),
 	newOperation("DELETE /v1/accounts/{account}/recoveries/{id}", enroller, "withdraw-recovery", "Withdraw a recovery", `
-For the user who started it.`, (*API).withdrawRecovery),
+For the user who started it. Unlike after a veto, the next one needs no pause.`, (*API).withdrawRecovery),
 	newOperation("POST /v1/accounts/{account}/recoveries/{id}/decisions", verifier|enroller, "decide-recovery",
 		"Give evidence for a recovery, or cancel it", `
-Confirm is evidence: it shortens the wait, but never below the minimum. Cancel is the veto of the owner: by a device, or
-by a code that was sent to a phone. Any accepted verification cancels the recovery too.`, (*API).decideRecovery),
+Confirm is evidence: it shortens the wait, but never below the minimum. Cancel is the veto of the owner: by a device, by
+a code that was sent to a phone, or by their password. The next recovery then has to wait for recovery_pause_days. An accepted
+verification cancels the recovery too, except that of a trusted browser or device with keep_recovery.`, (*API).decideRecovery),
 	newOperation("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller,
 		"claim-recovery", "Request the grant of a recovery", `
 Every device and phone is notified. The outcome is done, with a grant, or too_soon, evidence_needed or ended. Only the newest
@@ -92,6 +93,12 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 		return nil, err
 	}
 
+	if q.Act == account.RecoveryCancel && r.Vouched != "" {
+		if err := a.node.NeedLevel(ctx, account.LevelRecoveryChoices); err != nil {
+			return nil, err
+		}
+	}
+
 	policy, err := a.node.Policy(c.Tenant)
 	if err != nil {
 		return nil, err
@@ -154,9 +161,8 @@ func parseRecoveryDecision(id string, r *wire.Decision) (*account.RecoveryAct, o
 	switch {
 	case r.Reason != "":
 		return nil, code, invalidField("reason", "is only for sign-ins")
-	case r.Decision == wire.Cancel && r.Vouched != "":
-		return nil, code, invalidField("vouched",
-			"is only allowed with confirm: only a device or a phone cancels a recovery")
+	case r.Decision == wire.Cancel && account.ParseEvidence(r.Vouched) == account.EmailEvidence:
+		return nil, code, invalidField("vouched", "must be password with cancel: use the link in an email as a veto")
 	case r.Decision == wire.Cancel:
 		q.Act = account.RecoveryCancel
 	case r.Decision != wire.Confirm:

@@ -202,7 +202,7 @@ func TestOnlyPossibleDecisionsAboutRecoveriesAreTaken(t *testing.T) {
 	for what, d := range map[string]wire.Decision{
 		"no proof":                 {Decision: wire.Confirm},
 		"two proofs":               {Decision: wire.Confirm, Code: code, Vouched: "email"},
-		"a front-end that cancels": {Decision: wire.Cancel, Vouched: "password"},
+		"a mailbox that cancels":   {Decision: wire.Cancel, Vouched: "email"},
 		"a sign-in's decision":     {Decision: wire.Allow, Code: code},
 		"a reason":                 {Decision: wire.Cancel, Code: code, Reason: "not_me"},
 		"a signature without time": {Decision: wire.Cancel, Signed: &wire.Signed{By: o.device, Signature: []byte("x")}},

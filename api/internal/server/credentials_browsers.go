@@ -68,6 +68,7 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, r *wire.Verification) 
 	if err != nil {
 		return nil, err
 	}
+	check.KeptRecovery = c.keptRecovery
 	if !check.Genuine { // only an account could remember the request, and then a repeated one would tell that there is one
 		c.IdempotencyKey = ""
 	}

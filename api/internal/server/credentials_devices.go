@@ -140,6 +140,7 @@ func (a *API) verifyDevice(ctx context.Context, c *call, r *wire.Verification) (
 	c.IdempotencyKey = ""
 	result, err := a.commitCommand(ctx, c, account.Command{CheckDevice: &account.CheckDevice{
 		Device: s.By, Challenge: s.Challenge, Time: account.Time(s.TimeMS), Signature: s.Signature, Session: c.session,
+		KeptRecovery: c.keptRecovery,
 	}})
 	if result.Outcome == account.NotFound || result.Outcome == account.BadSignature || result.Outcome == account.RefusedByPolicy {
 		result.Outcome = account.Wrong

@@ -35,7 +35,8 @@ type call struct {
 	invitation string // the token with which a credential is added
 	language   string // in which a code is asked for
 
-	session *account.NewSession // to open if a trusted browser or device is accepted
+	session      *account.NewSession // to open if a trusted browser or device is accepted
+	keptRecovery string              // the id of a recovery that such a proof doesn't cancel
 
 	createAccount bool // create the account together with its first credential
 

@@ -63,6 +63,14 @@ func (a *API) parseNewSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*
 	if !r.Browser.IsZero() && r.BrowserToken.IsZero() {
 		return nil, invalidField("browser", "needs browser_token")
 	}
+	if r.KeepRecovery != "" {
+		if !isValidID(r.KeepRecovery) {
+			return nil, invalidField("keep_recovery", idRule)
+		}
+		if err := a.node.NeedLevel(ctx, account.LevelRecoveryChoices); err != nil {
+			return nil, err
+		}
+	}
 
 	var err error
 	if begin.Passkey, err = a.parsePasskeyChallengeRequest(ctx, c, r, begin.Purpose); err != nil {
@@ -138,7 +146,7 @@ func (a *API) decideAndBegin(ctx context.Context, c *call, r *wire.NewSignIn, be
 // askForSecondFactor accepts the proof of a trusted device or browser, or else opens a sign-in that waits for a code.
 func (a *API) askForSecondFactor(ctx context.Context, c *call, r *wire.NewSignIn, begin *account.Begin) (*wire.SignIn, error) {
 	if r.Signed != nil || !r.BrowserToken.IsZero() {
-		c.session = begin.Session
+		c.session, c.keptRecovery = begin.Session, r.KeepRecovery
 		if x, err := a.signInIfTrusted(ctx, c, r, begin.Purpose); x != nil || err != nil {
 			return x, err
 		}
