@@ -17,6 +17,9 @@ type NewInvitation struct {
 	// Issue no invitation, but release the reservation of the email, because it wasn't sent. The invitation with this
 	// expires_at is revoked.
 	Unsent bool `json:"unsent,omitzero"`
+	// Don't revoke an enroller's invitation that expires later than this one, such as that in the user's mailbox. Both
+	// tokens then work, until one has added a factor. Not with mail.
+	KeepEarlier bool `json:"keep_earlier,omitzero"`
 }
 
 // Invitation is an invitation that wasn't used yet, without its token.
@@ -31,6 +34,8 @@ type Invitation struct {
 	// The first 8 bytes of the SHA-256 of its token, in hexadecimal. With it, a front-end can tell that a link is out of date without
 	// using it.
 	Fingerprint string `json:"fingerprint,omitzero" example:"5f1b7c0de2a94c38"`
+	// That of the token that was issued with keep_earlier, while it works.
+	SecondFingerprint string `json:"second_fingerprint,omitzero"`
 }
 
 // FingerprintInvitation returns the Fingerprint of the invitation that has this token.

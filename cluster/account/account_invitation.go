@@ -14,6 +14,12 @@ func (q *Invite) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if outcome := q.checkMail(policy, prev); outcome != Done {
 		return saveAndRemember(next, cmd, verdict{outcome: outcome})
 	}
+	isOutlasted := !prev.Invitation.Reset && prev.Invitation.Expires >= q.Expires
+	if q.KeepsEarlier && isOutlasted && policy.Level >= LevelSecondTokens {
+		next.Invitation.Second = SecondToken{Hash: q.Hash, Expires: q.Expires}
+		return saveAndRemember(next, cmd, verdict{outcome: Done, detail: "beside the earlier one"})
+	}
+
 	if q.Mail != 0 {
 		next.Person.Mails = InvitationMails{Count: q.Mail}
 	}
@@ -66,9 +72,11 @@ func (s *State) Invited(policy Policy, token string, at Time) Outcome {
 	if s == nil {
 		return NotInvited
 	}
-	switch invitation, at := &s.Invitation, max(at, s.Time); {
-	case !invitation.Open(at) || sha256.Sum256([]byte(token)) != invitation.Hash,
-		!invitation.Reset && !s.Invitable(policy, at):
+
+	invitation, at := &s.Invitation, max(at, s.Time)
+	isRight := sha256.Sum256([]byte(token)) == invitation.Hash || invitation.isSecondToken(token, at)
+	switch {
+	case !invitation.Open(at) || !isRight, !invitation.Reset && !s.Invitable(policy, at):
 		return NotInvited
 	case s.Suspended != 0:
 		return Suspended

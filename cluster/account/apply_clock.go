@@ -67,6 +67,7 @@ func (s *State) keepExpired(now Time) {
 
 	backdateIfPast(&s.Invitation.Expires)
 	s.Invitation.From = min(s.Invitation.From, s.Invitation.Expires)
+	s.Invitation.Second = SecondToken{} // its user gets another for their password
 	if s.Pass.Expires <= s.Time {
 		s.Pass = Pass{}
 	}

@@ -230,7 +230,11 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 				})
 			},
 			"invite": func(rt *rapid.T) {
-				send(rt, func(h *hand) { h.c.Invite = &Invite{Hash: token(), Expires: h.c.Time + InvitationLife} })
+				send(rt, func(h *hand) {
+					if h.c.Invite = (&Invite{Hash: token(), Expires: h.c.Time + InvitationLife}); h.in(3) {
+						h.c.Invite.Expires, h.c.Invite.KeepsEarlier = h.c.Time+hour, true
+					}
+				})
 			},
 			"reset": func(rt *rapid.T) {
 				send(rt, func(h *hand) {

@@ -19,12 +19,15 @@ type Invite struct {
 	Expires Time              `cbor:"2,keyasint"`
 	// Mail is the sequence number of the invitation mail that the sender reserves: see InvitationMails. 0: none.
 	Mail uint8 `cbor:"3,keyasint,omitempty"`
+	// KeepsEarlier makes the token the SecondToken of an enroller's invitation that outlasts it, if there is one.
+	KeepsEarlier bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (*Invite) operationName() string { return "invite" }
 
 func (q *Invite) validate(v *validation) {
 	v.check(q.Expires > v.commandTime && q.Expires <= v.commandTime+MaxInvitationLife, "invitation", "must expire within 30 days")
+	v.check(!q.KeepsEarlier || q.Mail == 0, "mail", "must replace the earlier invitation")
 }
 
 func (q *Invite) fingerprint() (kind uint8, about uint64) { return requestInvite, uint64(q.Mail) }

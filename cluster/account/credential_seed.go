@@ -109,6 +109,9 @@ func (q *Enrol) enrolByInvitation(policy Policy, prev *State, cmd *Command) Deci
 	case Done:
 		decision.Next.Invitation.Credential = q.Credential.ID
 		decision.Entry.Detail = "by an invitation"
+		if prev.Invitation.isSecondToken(q.Invitation, next.Time) {
+			decision.Next.expireUnusedSeedAt(q.Credential.ID, prev.Invitation.Second.Expires)
+		}
 	default: // the seed that was shown before stays
 		refused.outcome = decision.Result.Outcome
 		return saveAndRemember(nextState(prev, cmd), cmd, refused)

@@ -47,11 +47,26 @@ type Invitation struct {
 	Approved Time `cbor:"7,keyasint,omitempty"`
 	// Shifted is by how much clock corrections have moved From back. The owner's veto link was derived before that.
 	Shifted Time `cbor:"8,keyasint,omitempty"`
+
+	Second SecondToken `cbor:"9,keyasint,omitzero"`
+}
+
+// SecondToken is another token for an invitation, which expires earlier. It is for a user who has an invitation in their
+// mailbox, and begins to enrol with their password. The zero value is none.
+type SecondToken struct {
+	Hash    [sha256.Size]byte `cbor:"1,keyasint"`
+	Expires Time              `cbor:"2,keyasint"`
+}
+
+// isSecondToken reports whether a token is the invitation's second one, and hasn't expired.
+func (i *Invitation) isSecondToken(token string, at Time) bool {
+	return at < i.Second.Expires && sha256.Sum256([]byte(token)) == i.Second.Hash
 }
 
 func (i *Invitation) validate(v *validation) {
 	v.check(min(i.Approved, i.Shifted) >= 0 && max(i.Approved, i.Shifted) <= MaxTime, "invitation", "its dates are out of bounds")
 	v.check(i.From >= 0 && i.Expires >= i.From && i.Expires <= MaxTime+MaxRecovery, "invitation", "its times are out of bounds")
+	v.check(i.Second.Expires >= 0 && i.Second.Expires <= MaxTime+MaxRecovery, "invitation", "its second token's time is out of bounds")
 	v.checkText("invitation", i.Credential, 0, MaxID)
 }
 

@@ -188,3 +188,12 @@ type Trend struct {
 
 // hasDrifted reports whether the credential has drifted so far that the current time step is outside its window.
 func (c *Credential) hasDrifted() bool { return c.Drift < -skewSteps || c.Drift > skewSteps }
+
+// expireUnusedSeedAt sets the expiry of a credential, if it is an unused seed. s is the new state.
+func (s *State) expireUnusedSeedAt(id string, at Time) {
+	s.Credentials = copyAndEdit(s.Credentials, func(k *Credential) {
+		if k.ID == id && k.Unused {
+			k.Expires = at
+		}
+	})
+}

@@ -22,8 +22,8 @@ A page scans 2,000 accounts at most, so with a filter it can be empty and still 
 With activity_from and activity_to, the response also counts the failures, locks and resets of up to a day. It shows no entry of the log.`, (*API).listAccounts),
 	newOperation("POST /v1/accounts/{account}/invitations", enroller, "invite", "Invite the owner of an account to add a first credential", `
 Only for an account that has never had a factor. Send the token to the user in a link, and name it when you add their device,
-authenticator or passkey. It works until that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one. The response to a
-repeated request omits the token: invite again.`, (*API).createInvitation).withStatusCreated(),
+authenticator or passkey. It works until that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one, unless it has
+keep_earlier. The response to a repeated request omits the token: invite again.`, (*API).createInvitation).withStatusCreated(),
 	newOperation("POST /v1/resets", officer|operator|helpdesk, "reset-accounts",
 		"Propose an operation for officers to approve, such as resetting managed accounts", `
 Officers decide the proposal. A reset is for managed accounts. It clears the credentials, all trusted browsers, earlier proofs, open sign-ins,
@@ -84,8 +84,19 @@ func (a *API) createInvitation(ctx context.Context, c *call, r *wire.NewInvitati
 		}
 	}
 
+	if r.KeepEarlier {
+		if r.Mail != 0 {
+			return nil, invalidField("keep_earlier", "can't be combined with mail")
+		}
+		if err := a.node.NeedLevel(ctx, account.LevelSecondTokens); err != nil {
+			return nil, err
+		}
+	}
+
 	token := strings.ToLower(rand.Text())
-	invite := &account.Invite{Hash: sha256.Sum256([]byte(token)), Expires: expires, Mail: uint8(r.Mail)}
+	invite := &account.Invite{
+		Hash: sha256.Sum256([]byte(token)), Expires: expires, Mail: uint8(r.Mail), KeepsEarlier: r.KeepEarlier,
+	}
 	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{Invite: invite})
 	if err != nil {
 		return nil, err
@@ -128,6 +139,9 @@ func addManagementFields(w *wire.Account, p account.Policy, state *account.State
 		w.Invitation = &wire.Invitation{
 			Reset: i.Reset && !i.Additional, Additional: i.Additional, ReadyAt: node.Moment(i.From), ExpiresAt: node.Moment(i.Expires),
 			Fingerprint: hex.EncodeToString(i.Hash[:8]),
+		}
+		if now < i.Second.Expires {
+			w.Invitation.SecondFingerprint = hex.EncodeToString(i.Second.Hash[:8])
 		}
 	}
 }

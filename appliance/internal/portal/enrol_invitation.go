@@ -131,7 +131,14 @@ func (p *enrolmentFlow) readInvitationState(r *http.Request, l letters.Link) (st
 }
 
 func hasInvitation(a *wire.Account, token wire.Secret) bool {
-	return a.Invitation != nil && subtle.ConstantTimeCompare([]byte(a.Invitation.Fingerprint), []byte(wire.FingerprintInvitation(token))) == 1
+	if a.Invitation == nil {
+		return false
+	}
+
+	isOfToken := func(fingerprint string) bool {
+		return subtle.ConstantTimeCompare([]byte(fingerprint), []byte(wire.FingerprintInvitation(token))) == 1
+	}
+	return isOfToken(a.Invitation.Fingerprint) || isOfToken(a.Invitation.SecondFingerprint)
 }
 
 // nextPasskeyStep is the step of somebody who took so long after their first code that adding a passkey needs another.

@@ -3,7 +3,6 @@ package portal
 import (
 	"net/http"
 	"slices"
-	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/credential"
@@ -67,7 +66,7 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 	if a, err = n.person.CreateAccount(r.Context(), p.Cluster, n.account); err != nil || !isNewcomer(a) {
 		return false
 	}
-	answer, err := p.Cluster.Invite(r.Context(), n.account, wire.NewInvitation{ExpiresAt: time.Now().Add(enrolmentLifetime)})
+	answer, err := p.issueSelfInvitation(r.Context(), a)
 	if err != nil {
 		p.showCallError(w, r, "inviting a newcomer", err)
 		return true

@@ -81,6 +81,12 @@ func (p *site) spendTicket(ctx context.Context, account string, t wire.Ticket) (
 	return err == nil && answer.Outcome == wire.Done, err
 }
 
+// isUnknownToCluster reports whether a call may have been refused because some nodes still run the previous release.
+func isUnknownToCluster(err error) bool {
+	name := wire.ProblemName(err)
+	return name == "feature-level" || name == "invalid"
+}
+
 func writeJSON(w http.ResponseWriter, status int, value any) {
 	body, _ := json.Marshal(value) // our own values
 	w.Header().Set("Content-Type", "application/json")
