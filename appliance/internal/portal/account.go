@@ -19,6 +19,7 @@ import (
 type myAccount struct {
 	*site
 	people       *people
+	browsers     *browsers
 	detours      *detours
 	sessions     *sessions
 	secondFactor *secondFactor
@@ -201,7 +202,8 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		issued := issuedCodes{Account: c.Account, Login: c.Name, Codes: answer.Issued.BackupCodes.Reveal(), ShownIn: c.ref()}
 		p.enrolment.redirectToIssuedCodes(w, r, issued)
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
-		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal(), ShownIn: c.ref()})
+		v := view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal(), ShownIn: c.ref()}
+		p.keptPages.renderSecretPage(w, r, v)
 	case do == "protection-on":
 		p.protection.showProtectionIsOn(w, r, c.ref(), answer.Issued)
 	default:

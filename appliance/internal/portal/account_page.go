@@ -85,6 +85,8 @@ func arrangeCredentials(all []naming.Credential, isKeysOnly bool) (rows []naming
 }
 
 func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+	p.keptPages.leaveSecretPages(w, r)
+
 	policy, _ := p.fetchTenantPolicy(r) // without it, the page offers less
 	offers := policy.offersFor(a, p.deviceSetup.isDeviceAppOffered(r))
 

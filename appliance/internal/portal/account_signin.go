@@ -17,7 +17,7 @@ func (p *myAccount) addSessionRoutes() {
 		onLeft:       func(w http.ResponseWriter, r *http.Request, _ stepRequest) { p.sessions.leaveToStart(w, r) },
 	})
 	if p.Directory != nil {
-		p.handleForm("/{$}", p.handlePasswordForm)
+		p.handleAnyonesForm("/{$}", p.handlePasswordForm)
 	}
 	p.mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		if !p.resumeNewcomerSignIn(w, r) {
@@ -29,11 +29,7 @@ func (p *myAccount) addSessionRoutes() {
 	}))
 	p.mux.HandleFunc("GET /sign-ins", p.sessions.requireSession(p.showHistory))
 	p.handleForm("/end-session", p.sessions.requireSession(p.handleEndSessionForm))
-	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
-		if p.logout.endSessions(w, r) {
-			p.redirectHome(w, r, infoFlash("session.signed-out"))
-		}
-	})
+	p.handleAnyonesForm("/sign-out", p.logout.handleSignOutForm)
 }
 
 func describeAccountStep(stepRequest) terms {
@@ -57,9 +53,14 @@ func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
 		p.sessions.showPasswordPage(w, r, said, status)
 		return
 	}
+	account, ok := p.people.findAccountOf(w, r, person)
+	if !ok {
+		return
+	}
+
+	p.browsers.claim(w, r, account)
 	p.setCookie(w, sessionCookie, "", 0)
-	switch account, ok := p.people.findAccountOf(w, r, person); {
-	case !ok:
+	switch {
 	case renews:
 		p.secondFactor.begin(w, r, newRenewalStep(person, account))
 	case !p.EnrolWithPassword || !p.enrolment.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):

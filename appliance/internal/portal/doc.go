@@ -6,13 +6,16 @@
 // A link has its token after #, which browsers send to no server. Opening it changes nothing, so mail scanners do no harm. Every wrong
 // link gets the same page, whether or not its account exists, and so does a wrong password for a recovery.
 //
+// A browser has one user at a time. Each way in calls browsers.claim, which ends what anybody else has opened there, and
+// a sign-out calls browsers.release. Both give the browser a new id, to which all cookies, forms and pages are bound.
+//
 // # Rooms
 //
 // The first word of a file's name is its room. A file uses only its own room and those above it in this list, which
 // tests/rooms_test.go enforces.
 //
 //	site      pages, flash messages, languages, seals, tickets, the policy
-//	session   who is here, and may they enter: passwords, proofs, sessions, detours, access rules
+//	session   who is here, and may they enter: passwords, proofs, sessions, detours, access rules, whose browser it is
 //	step      the second factor: a code, a passkey or a device
 //	enrol     invitations, new credentials, backup codes, two-factor protection
 //	sso       OpenID Connect: prompts, single sign-on, waivers, tokens, logout

@@ -21,14 +21,16 @@ import (
 // enrolmentFlow leads a person from an invitation to their first credential and its backup codes.
 type enrolmentFlow struct {
 	*site
-	people       *people
-	detours      *detours
-	sessions     *sessions
-	secondFactor *secondFactor
-	deviceSetup  *deviceSetup
-	protection   *protection
-	rules        *accessRules
-	admission    *admission
+	people          *people
+	browsers        *browsers
+	selfInvitations *selfInvitations
+	detours         *detours
+	sessions        *sessions
+	secondFactor    *secondFactor
+	deviceSetup     *deviceSetup
+	protection      *protection
+	rules           *accessRules
+	admission       *admission
 
 	PasskeyIsEnough bool
 
@@ -131,13 +133,19 @@ func (p *enrolmentFlow) redeemInvitation(w http.ResponseWriter, r *http.Request,
 		return false
 	}
 
-	token := p.readInvitationToken(l)
+	token := p.selfInvitations.readInvitationToken(l)
+	isRight, err := p.claimBrowserForInvitation(w, r, l.Account, token)
+	if err != nil {
+		p.showCallError(w, r, "reading an account", err)
+		return false
+	}
+
 	login = p.people.replaceIDWithLogin(r.Context(), login)
 	with := p.fetchInvitationOffer(r).choose(r.PostForm.Get("with"))
 	// A newcomer who comes from the app gets here with their password, and goes back there.
 	if isFromApp := r.URL.Path == "/" && p.deviceSetup.isComingFromApp(r); isFromApp || with == withDevice {
 		link := deviceapp.SetupLink{Account: l.Account, Invitation: l.Token}
-		if a, err := p.Cluster.GetAccount(r.Context(), l.Account); err == nil && hasInvitation(a, token) {
+		if isRight {
 			link.Login = login // which a stranger must not learn
 		}
 		p.deviceSetup.showDeviceSetup(w, r, deviceSetupPage{Login: cmp.Or(link.Login, l.Account), Link: link.URL("")}, isFromApp || isPhone(r))
@@ -234,7 +242,7 @@ func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page 
 
 // showQRCodeOver says that a seed has ended, as after a second tab. If its invitation still works, it offers another.
 func (p *enrolmentFlow) showQRCodeOver(w http.ResponseWriter, r *http.Request, e enrolment, a *wire.Account) {
-	if l, isInvited := letters.ParseLink(e.Link); !isInvited || !hasInvitation(a, p.readInvitationToken(l)) {
+	if l, isInvited := letters.ParseLink(e.Link); !isInvited || !hasInvitation(a, p.selfInvitations.readInvitationToken(l)) {
 		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
 		return
 	}
@@ -298,6 +306,7 @@ func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e
 	begin.Session, key = p.sessions.requestSessions(w, r, a, wish)
 	in, _, err := p.secondFactor.signIns.Begin(r.Context(), e.Account, begin)
 	if err == nil {
+		p.secondFactor.records.addSignIn(w, r, a, newSignIn{id: in.ID, session: begin.Session})
 		q.SignIn, q.Credential = in.ID, e.Credential
 		if answer, err = p.Cluster.Verify(r.Context(), e.Account, q); err == nil && answer.Outcome == wire.Accepted {
 			p.Log.Info("enrolled", "account", e.Login, "credential", e.Credential, "entry", answer.Entry, "address", clientAddress(r))

@@ -1,6 +1,8 @@
 package portal
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -59,6 +61,10 @@ func (p *enrolmentFlow) readIssuedCodes(w http.ResponseWriter, r *http.Request) 
 }
 
 func (p *enrolmentFlow) showIssuedCodes(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Has(leftParameter) {
+		p.sessions.forgetIssuedCodes(w, r)
+	}
+
 	issued, a, err := p.readIssuedCodes(w, r)
 	if err != nil { // the codes are in the cookie, and may be all that the person has
 		p.Log.Error("reading an account", "error", err)
@@ -67,6 +73,9 @@ func (p *enrolmentFlow) showIssuedCodes(w http.ResponseWriter, r *http.Request) 
 		return
 	}
 	v := view{Page: "backup-codes", Title: "backup-codes.title"}
+	if issued.Codes != "" {
+		v.SecretID = fmt.Sprintf("%.12x", sha256.Sum256([]byte(p.readCookie(r, issuedCodesCookie))))
+	}
 	if issued.Enrolled != "" {
 		v.Title = "enrolled." + issued.Enrolled + ".title"
 	}
@@ -93,7 +102,7 @@ func (p *enrolmentFlow) showIssuedCodes(w http.ResponseWriter, r *http.Request) 
 // leaveIssuedCodes goes on after the person has saved the codes.
 func (p *enrolmentFlow) leaveIssuedCodes(w http.ResponseWriter, r *http.Request) {
 	issued, a, err := p.readIssuedCodes(w, r)
-	p.sessions.forgetIssuedCodes(w)
+	p.sessions.forgetIssuedCodes(w, r)
 	if err == nil && a != nil && issued.OffersPasskey {
 		next := passkeyCreation{Account: issued.Account, Login: issued.Login, StepUp: issued.Proof.StepUp, Record: issued.Record}
 		if err = p.beginPasskeyCreation(w, r, next); err == nil {

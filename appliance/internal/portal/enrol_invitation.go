@@ -32,7 +32,7 @@ func (p *enrolmentFlow) addInvitationRoutes() {
 	p.addLinkRoutes("invitation", p.redeemInvitation, func(r *http.Request) view {
 		return view{Page: "invitation", Title: "invitation.title", Data: p.fetchInvitationOffer(r)}
 	})
-	p.handleForm("/invitation/state", p.tellInvitationState)
+	p.handleAnyonesForm("/invitation/state", p.tellInvitationState)
 	deviceapp.Handle(p.deviceSetup.app, "check-invitation", p.tellAppInvitationState)
 	p.mux.HandleFunc("GET /invitation/over", func(w http.ResponseWriter, r *http.Request) {
 		p.showMessage(w, r, http.StatusOK, usedInvitationPage)
@@ -122,12 +122,31 @@ func (p *enrolmentFlow) readInvitationState(r *http.Request, l letters.Link) (st
 		return invitationState{IsOver: name == "not-found" || name == "invalid"}
 	}
 
-	state.IsOver = !hasInvitation(a, p.readInvitationToken(l))
+	state.IsOver = !hasInvitation(a, p.selfInvitations.readInvitationToken(l))
 	if !state.IsOver && r.PostForm.Has("outlook") {
 		outlook := p.rules.readOutlook(r.Context(), l.Account)
 		state.Outlook = letters.DescribeBeforeEnrolment(p.languageOf(r), outlook)
 	}
 	return state
+}
+
+// claimBrowserForInvitation makes the browser that of the invited user, if the token is right.
+func (p *enrolmentFlow) claimBrowserForInvitation(
+	w http.ResponseWriter, r *http.Request, account string, token wire.Secret,
+) (isRight bool, _ error) {
+	a, err := p.Cluster.GetAccount(r.Context(), account)
+	if client.IsRejection(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	if !hasInvitation(a, token) {
+		return false, nil
+	}
+	p.browsers.claim(w, r, account)
+	return true, nil
 }
 
 func hasInvitation(a *wire.Account, token wire.Secret) bool {

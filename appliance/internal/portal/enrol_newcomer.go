@@ -66,7 +66,7 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 	if a, err = n.person.CreateAccount(r.Context(), p.Cluster, n.account); err != nil || !isNewcomer(a) {
 		return false
 	}
-	answer, err := p.issueSelfInvitation(r.Context(), a)
+	answer, err := p.selfInvitations.issueSelfInvitation(r.Context(), a)
 	if err != nil {
 		p.showCallError(w, r, "inviting a newcomer", err)
 		return true
@@ -78,6 +78,6 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 	}
 	r.PostForm.Del("key") // the invitation is a new one, also if the form comes again
 	r.PostForm.Set("with", withPasskey)
-	p.redeemInvitation(w, r, p.sealInvitation(r, letters.Link{Account: n.account, Token: answer.Issued.Invitation}))
+	p.redeemInvitation(w, r, p.selfInvitations.sealInvitation(r, letters.Link{Account: n.account, Token: answer.Issued.Invitation}))
 	return true
 }

@@ -42,7 +42,7 @@ func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Requ
 	l, isInvited := letters.ParseLink(c.Link)
 	in, _, err := p.secondFactor.signIns.Begin(r.Context(), c.Account, wire.NewSignIn{
 		Purpose: wire.PurposeChange, Device: &wire.Device{Kind: push.CodelessKind},
-		Passkey: &wire.PasskeyRequest{Invitation: p.readInvitationToken(l)},
+		Passkey: &wire.PasskeyRequest{Invitation: p.selfInvitations.readInvitationToken(l)},
 	})
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
 		p.saveNextPasskey(w, r, c, response)
 	case invited:
 		if p.admission.requireEnrolmentAllowed(w, r, l) {
-			q := wire.NewCredential{Name: c.Name, Invitation: p.readInvitationToken(l)}
+			q := wire.NewCredential{Name: c.Name, Invitation: p.selfInvitations.readInvitationToken(l)}
 			q.Passkey = &wire.NewPasskey{SignIn: c.SignIn, Response: response}
 			p.saveFirstPasskey(w, r, c, q)
 		}

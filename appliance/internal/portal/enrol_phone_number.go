@@ -63,10 +63,7 @@ func (p *phoneNumbers) explainPhoneRefusal(err error) flash {
 	return said
 }
 
-const (
-	refusedNumberCookie = "refused-number"
-	maxRefusedNumber    = 128 // bytes; the field takes 32 characters
-)
+const maxRefusedNumber = 128 // bytes; the field takes 32 characters
 
 // takeRefusedNumber returns what keepRefusedNumber has left in a cookie, and deletes the cookie.
 func (p *phoneNumbers) takeRefusedNumber(w http.ResponseWriter, r *http.Request) (number string) {

@@ -90,7 +90,7 @@ func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, 
 			data["Link"] = letters.Link{Account: in.Account, Token: issued.LinkToken}.ProtectionOff(p.URL)
 		}
 	}
-	p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data, ShownIn: in})
+	p.keptPages.renderSecretPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data, ShownIn: in})
 }
 
 // turnProtectionOff handles the link that turns protection off.

@@ -43,7 +43,7 @@ func (p *protection) handleFirstPhoneForm(w http.ResponseWriter, r *http.Request
 		p.showMessage(w, r, http.StatusBadRequest, firstPhoneLatePage)
 		return
 	}
-	p.sessions.forgetIssuedCodes(w)
+	p.sessions.forgetIssuedCodes(w, r)
 	if _, ok := p.people.requireOwner(w, r, f.Account, personRef{}); !ok {
 		return
 	}

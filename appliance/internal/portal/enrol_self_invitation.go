@@ -21,9 +21,14 @@ type selfInvitation struct {
 
 const selfInvitationPurpose = "self-invitation of "
 
+// selfInvitations makes the links of newcomers who have come with their password, and reads all invitations' links.
+type selfInvitations struct {
+	*site
+}
+
 // issueSelfInvitation has the cluster issue the token of a selfInvitation. An invitation that was mailed keeps working,
 // because the newcomer may close this window, and open that one.
-func (p *enrolmentFlow) issueSelfInvitation(ctx context.Context, a *wire.Account) (*wire.Answer, error) {
+func (p *selfInvitations) issueSelfInvitation(ctx context.Context, a *wire.Account) (*wire.Answer, error) {
 	q := wire.NewInvitation{ExpiresAt: time.Now().Add(enrolmentLifetime), KeepEarlier: a.Invitation != nil}
 	answer, err := p.Cluster.Invite(ctx, a.Account, q)
 	if q.KeepEarlier && isUnknownToCluster(err) {
@@ -34,7 +39,7 @@ func (p *enrolmentFlow) issueSelfInvitation(ctx context.Context, a *wire.Account
 }
 
 // sealInvitation turns a link into that of a selfInvitation.
-func (p *enrolmentFlow) sealInvitation(r *http.Request, l letters.Link) letters.Link {
+func (p *selfInvitations) sealInvitation(r *http.Request, l letters.Link) letters.Link {
 	own := selfInvitation{Token: l.Token.Reveal(), Address: access.AddressOf(r.Context())}
 	sealed := p.seal(selfInvitationPurpose+l.Account, time.Now().Add(enrolmentLifetime), own)
 	return letters.Link{Account: l.Account, Token: wire.NewSecret(letters.SealedPrefix + sealed)}
@@ -47,7 +52,7 @@ func (p *site) unsealInvitation(l letters.Link) (own selfInvitation, ok bool) {
 }
 
 // readInvitationToken returns the token for the cluster. A forged or expired seal stays, and the cluster refuses it.
-func (p *enrolmentFlow) readInvitationToken(l letters.Link) wire.Secret {
+func (p *selfInvitations) readInvitationToken(l letters.Link) wire.Secret {
 	if own, ok := p.unsealInvitation(l); ok {
 		return wire.NewSecret(own.Token)
 	}

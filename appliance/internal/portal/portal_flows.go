@@ -13,6 +13,8 @@ type flows struct {
 	people           *people
 	detours          *detours
 	sessions         *sessions
+	records          *browserRecords
+	browsers         *browsers
 	secondFactor     *secondFactor
 	deviceSetup      *deviceSetup
 	phoneNumbers     *phoneNumbers
@@ -59,6 +61,14 @@ func newFlows(c Config) *flows {
 		Directory:   c.Directory,
 		OIDC:        c.OIDC,
 	}
+	f.records = &browserRecords{site: f.site, ssoSessions: f.ssoSessions}
+	f.browsers = &browsers{
+		site:        f.site,
+		sessions:    f.sessions,
+		ssoSessions: f.ssoSessions,
+		detours:     f.detours,
+		records:     f.records,
+	}
 
 	registered := purposes{}
 	f.admission = &admission{site: f.site, people: f.people, rules: f.rules, purposes: registered}
@@ -67,17 +77,18 @@ func newFlows(c Config) *flows {
 		people:          f.people,
 		sessions:        f.sessions,
 		admission:       f.admission,
+		records:         f.records,
 		Watcher:         c.Watcher,
 		ReceiptsFor:     c.ReceiptsFor,
 		LogPolicy:       c.LogPolicy,
 		purposes:        registered,
 		openSignIns:     &openSignIns{site: f.site, detours: f.detours, purposes: registered},
-		trustedBrowsers: &trustedBrowsers{site: f.site},
+		trustedBrowsers: &trustedBrowsers{site: f.site, records: f.records},
 		signIns:         &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
 	}
 
 	f.deviceSetup = &deviceSetup{site: f.site, people: f.people, rules: f.rules}
-	f.deviceSetup.app = newDeviceApp(c, f.deviceSetup, f.secondFactor)
+	f.deviceSetup.app = newDeviceApp(c, f)
 	f.phoneNumbers = &phoneNumbers{site: f.site, CanReachPhone: c.CanReachPhone}
 	f.protection = &protection{
 		site:          f.site,
@@ -89,6 +100,8 @@ func newFlows(c Config) *flows {
 	f.enrolment = &enrolmentFlow{
 		site:            f.site,
 		people:          f.people,
+		browsers:        f.browsers,
+		selfInvitations: &selfInvitations{site: f.site},
 		detours:         f.detours,
 		sessions:        f.sessions,
 		secondFactor:    f.secondFactor,
@@ -109,8 +122,7 @@ func newFlows(c Config) *flows {
 	f.waivers = newWaivers(c, f)
 	f.logout = &logoutFlow{
 		site:        f.site,
-		detours:     f.detours,
-		sessions:    f.sessions,
+		browsers:    f.browsers,
 		requests:    f.requests,
 		ssoSessions: f.ssoSessions,
 		OIDC:        c.OIDC,
@@ -118,6 +130,7 @@ func newFlows(c Config) *flows {
 	f.singleSignOn = &singleSignOn{
 		site:                   f.site,
 		people:                 f.people,
+		browsers:               f.browsers,
 		secondFactor:           f.secondFactor,
 		requests:               f.requests,
 		ssoSessions:            f.ssoSessions,
@@ -131,6 +144,7 @@ func newFlows(c Config) *flows {
 	f.prompt = &promptFlow{
 		site:         f.site,
 		people:       f.people,
+		browsers:     f.browsers,
 		detours:      f.detours,
 		secondFactor: f.secondFactor,
 		requests:     f.requests,
@@ -146,6 +160,7 @@ func newFlows(c Config) *flows {
 	f.myAccount = &myAccount{
 		site:                   f.site,
 		people:                 f.people,
+		browsers:               f.browsers,
 		detours:                f.detours,
 		sessions:               f.sessions,
 		secondFactor:           f.secondFactor,
@@ -192,6 +207,7 @@ func newFlows(c Config) *flows {
 	f.recovery = &recoveryFlow{
 		site:         f.site,
 		people:       f.people,
+		browsers:     f.browsers,
 		Directory:    c.Directory,
 		StripDomains: c.StripDomains,
 		app:          f.deviceSetup.app,

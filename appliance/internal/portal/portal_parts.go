@@ -41,13 +41,15 @@ func newAccessRules(c Config, f *flows) *accessRules {
 	return &accessRules{site: f.site, gate: gate, applications: c.ListApplications(), gateways: c.Gateways}
 }
 
-func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.App {
+func newDeviceApp(c Config, f *flows) *deviceapp.App {
+	setup := f.deviceSetup
 	return deviceapp.New(deviceapp.Config{
 		Settings: c.DeviceApp, Company: c.Company, Help: c.Help, Texts: c.Texts, IsHTTPS: setup.isHTTPS, CanSignIn: c.Directory != nil,
 		Cluster: c.Cluster, Watcher: c.Watcher, Push: c.Push, Log: c.Log,
 		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
-		MarkBrowser: steps.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
+		MarkBrowser: f.secondFactor.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
 		CanChangePassword: c.ChangeExpiredPasswords,
+		ClaimBrowser:      f.browsers.claim,
 		Brand:             c.Brand,
 		HasGateways:       len(c.Gateways) > 0,
 		AdmitInvitation:   setup.rules.admitDeviceInvitation,
@@ -61,7 +63,7 @@ func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.
 func newWaivers(c Config, f *flows) *waivers {
 	return &waivers{
 		site: f.site, rules: f.rules, sessions: f.sessions, admission: f.admission, enrolment: f.enrolment,
-		requests: f.requests, purposes: f.secondFactor.purposes,
+		requests: f.requests, records: f.records, purposes: f.secondFactor.purposes,
 		Directory: c.Directory, Mail: c.Mail, sender: c.sender(),
 	}
 }

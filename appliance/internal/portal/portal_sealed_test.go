@@ -92,6 +92,8 @@ var displayOnlyFields = map[string][]string{}
 // newCheckFields are newer than the last release, and ask for a check that it doesn't make. If it drops one, that
 // sign-in is only as safe as with that release.
 var newCheckFields = map[string][]string{
+	"browser-trust": {"Credential"},
+	"kept-page":     {"View.SecretID"},
 	"device-step":   {"Step.Attempt.unconfirmed"},
 	"open-sign-ins": {"Attempt.unconfirmed"},
 	"step":          {"Attempt.unconfirmed"},

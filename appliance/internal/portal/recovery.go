@@ -16,7 +16,8 @@ import (
 // recoveryFlow serves the pages and the app's calls with which a person recovers their account.
 type recoveryFlow struct {
 	*site
-	people *people
+	people   *people
+	browsers *browsers
 
 	Directory    *directory.Directory
 	StripDomains []string
@@ -59,7 +60,7 @@ func (p *recoveryFlow) addRecoveryRoutes() {
 	p.mux.HandleFunc("GET "+recoveryPath, p.showRecoveryPage)
 	p.mux.HandleFunc("GET /lost", p.showLostPage)
 	p.handleForm(recoveryPath, p.followRecoveryLink)
-	p.handleForm("/recovery/start", p.startRecovery)
+	p.handleAnyonesForm("/recovery/start", p.startRecovery)
 	p.handleForm("/recovery/send", p.requireRecoveryPass(forFollowing, p.sendRecoveryCode))
 	p.handleForm("/recovery/code", p.requireRecoveryPass(forFollowing, p.confirmRecoveryByCode))
 	p.handleForm("/recovery/withdraw", p.requireRecoveryPass(forWithdrawing, p.withdrawRecovery))
@@ -92,7 +93,7 @@ func (p *recoveryFlow) showRecoveryPage(w http.ResponseWriter, r *http.Request) 
 	var pass recoveryPass
 	switch {
 	case !p.requireRecoveryOffer(w, r):
-	case p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass):
+	case p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass) && p.browsers.belongsTo(r, pass.Account):
 		p.showRecovery(w, r, pass, p.takeFlash(w, r))
 	default:
 		p.showRecoveryStart(w, r, flash{}, http.StatusOK)
@@ -115,6 +116,8 @@ func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 		p.showRecoveryStart(w, r, refusal, http.StatusForbidden)
 		return
 	}
+
+	p.browsers.claim(w, r, a.Account)
 	answer, err := p.Cluster.StartRecovery(web.Once(r), a.Account)
 	switch {
 	case err != nil:
@@ -200,6 +203,8 @@ func (p *recoveryFlow) followRecoveryLink(w http.ResponseWriter, r *http.Request
 		p.showMessage(w, r, http.StatusForbidden, recoveryLinkPage)
 		return
 	}
+
+	p.browsers.claim(w, r, pass.Account)
 	p.redirectToRecovery(w, r, pass, flash{})
 }
 

@@ -26,7 +26,7 @@ type vetoFlow struct {
 
 func (p *vetoFlow) addVetoRoutes() {
 	p.addLinkRoutes("veto", p.submitVeto, newVetoView)
-	p.handleForm("/veto/text", p.vetoByText)
+	p.handleAnyonesForm("/veto/text", p.vetoByText)
 }
 
 // vetoEvents has the event that a mail's link stops, by the id of that mail's texts. page-veto.html describes each.

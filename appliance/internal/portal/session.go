@@ -191,7 +191,9 @@ func (p *sessions) leaveToStart(w http.ResponseWriter, r *http.Request) {
 	p.redirectHome(w, r, flash{})
 }
 
-func (p *sessions) forgetIssuedCodes(w http.ResponseWriter) { p.setCookie(w, issuedCodesCookie, "", 0) }
+func (p *sessions) forgetIssuedCodes(w http.ResponseWriter, r *http.Request) {
+	p.deleteCookie(w, r, issuedCodesCookie)
+}
 
 // isSpellingOf reports whether a tenant that folds names could take a name for that of an account.
 func isSpellingOf(name string, a *wire.Account) bool {

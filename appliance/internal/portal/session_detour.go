@@ -75,6 +75,16 @@ func (p *detours) endDetour(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// revokeDetour ends a detour in the cluster too. Its second factor could begin a new session, also from a copy of its cookies.
+func (p *detours) revokeDetour(w http.ResponseWriter, r *http.Request) {
+	if d, ok := p.readDetour(w, r); ok {
+		if _, err := p.spendTicket(r.Context(), d.Request.Account, d.newTicket()); err != nil {
+			p.Log.Warn("ending a detour", "error", err)
+		}
+	}
+	p.endDetour(w, r)
+}
+
 func (p *detours) setDetourCookies(w http.ResponseWriter, r *http.Request, sealed string) {
 	for _, name := range detourCookies {
 		cut := min(len(sealed), maxCookieValue)

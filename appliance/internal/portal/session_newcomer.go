@@ -37,9 +37,7 @@ func (p *sessions) readNewcomer(w http.ResponseWriter, r *http.Request) (n newco
 }
 
 func (p *sessions) forgetNewcomer(w http.ResponseWriter, r *http.Request) {
-	if p.readCookie(r, newcomerCookie) != "" {
-		p.setCookie(w, newcomerCookie, "", 0)
-	}
+	p.deleteCookie(w, r, newcomerCookie)
 }
 
 // findSessionForFirstProof returns the session that a new credential's first proof continues, or opens for a newcomer. An

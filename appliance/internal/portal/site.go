@@ -58,21 +58,33 @@ func (p *site) addSiteRoutes() {
 	})
 }
 
-// handleForm adds the route of a form on one of our pages. Handlers read only r.PostForm: r.PostFormValue would take uploads of
-// any size.
+// handleForm adds the route of a form on one of our pages. The form ends when its user signs out, or another one signs
+// in. Handlers read only r.PostForm: r.PostFormValue would take uploads of any size.
 func (p *site) handleForm(path string, next http.HandlerFunc) {
+	p.addFormRoute(path, next, func(w http.ResponseWriter, r *http.Request) {
+		p.showMessage(w, r, http.StatusGone, pageGonePage)
+	})
+}
+
+// handleAnyonesForm is handleForm for a form that has nothing of a user, or only ends something. It keeps working in an
+// old tab.
+func (p *site) handleAnyonesForm(path string, next http.HandlerFunc) {
+	p.addFormRoute(path, next, next)
+}
+
+func (p *site) addFormRoute(path string, ifCurrent, ifFormer http.HandlerFunc) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
-		err := p.guard.ReadForm(w, r)
-		if errors.Is(err, guard.ErrFormTooLarge) {
+		switch err := p.guard.ReadForm(w, r); {
+		case err == nil:
+			ifCurrent(w, r)
+		case errors.Is(err, guard.ErrFormerForm):
+			ifFormer(w, r)
+		case errors.Is(err, guard.ErrFormTooLarge):
 			p.showMessage(w, r, http.StatusRequestEntityTooLarge, notePage("note.form-too-large"))
-			return
-		}
-		if err != nil {
+		default:
 			r.PostForm = nil // so the answer gets no address of its own, which would need cookies
 			p.showMessage(w, r, http.StatusForbidden, notePage("note.form-refused"))
-			return
 		}
-		next(w, r)
 	})
 }
 

@@ -119,12 +119,16 @@ func measureHeaders(headers http.Header) (size int) {
 }
 
 func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Has(leftParameter) {
+		p.deleteCookie(w, r, secretPageCookie)
+	}
+
 	var kept keptPage
 	if !p.guard.UnsealPage(r, r.URL.Query().Get("p"), &kept) || pages()[kept.View.Page] == nil {
 		p.showMessage(w, r, http.StatusGone, pageGonePage)
 		return
 	}
-	if p.hasSessionEnded(w, r, kept.View.ShownIn) {
+	if p.wasLeft(r, kept.View) || p.hasSessionEnded(w, r, kept.View.ShownIn) {
 		p.showMessage(w, r, http.StatusGone, pageGonePage)
 		return
 	}

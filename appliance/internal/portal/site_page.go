@@ -99,8 +99,9 @@ type view struct {
 	Data          any    `json:",omitzero"`
 	State         any    `json:"-"` // for a page with a redrawer
 
-	Outlook []string   `json:",omitzero"` // the paragraphs that end an enrolment
-	ShownIn sessionRef `json:",omitzero"` // for a page with a secret
+	Outlook  []string   `json:",omitzero"` // the paragraphs that end an enrolment
+	ShownIn  sessionRef `json:",omitzero"` // for a page with a secret
+	SecretID string     `json:",omitzero"` // names a page that shows its secret once: see renderSecretPage
 
 	frame `json:"-"`
 }

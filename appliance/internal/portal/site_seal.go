@@ -26,6 +26,13 @@ func (p *site) setCookie(w http.ResponseWriter, name, value string, life time.Du
 	return p.guard.SetCookie(w, name, value, life)
 }
 
+// deleteCookie deletes a cookie if the request has it. The rest of the request no longer sees it.
+func (p *site) deleteCookie(w http.ResponseWriter, r *http.Request, name string) {
+	if p.readCookie(r, name) != "" {
+		guard.ReplaceCookie(r, p.setCookie(w, name, "", 0))
+	}
+}
+
 func (p *site) bindToBrowser(w http.ResponseWriter, r *http.Request, purpose string) string {
 	return p.guard.BindToBrowser(w, r, purpose)
 }

@@ -16,6 +16,7 @@ import (
 type singleSignOn struct {
 	*site
 	people       *people
+	browsers     *browsers
 	secondFactor *secondFactor
 	requests     *oidcRequests
 	ssoSessions  *ssoSessions
@@ -37,7 +38,7 @@ const (
 var noLastingIDPage = notePage("note.no-lasting-id")
 
 func (p *singleSignOn) addSSORoutes() {
-	p.handleForm(ssoPasswordPath, p.handleSSOPasswordForm)
+	p.handleAnyonesForm(ssoPasswordPath, p.handleSSOPasswordForm)
 	p.handleForm(confirmationPath, p.handleConfirmationForm)
 }
 
@@ -58,8 +59,7 @@ func (p *singleSignOn) beginSSO(w http.ResponseWriter, r *http.Request, q oidc.R
 // continueSSOSession compares the session with the account, the directory and the client's demands.
 func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request, q oidc.Request, s ssoSession) {
 	person, a, err := p.ssoSessions.checkSSOSession(r.Context(), s)
-	if err == errSignInEnded {
-		p.setCookie(w, ssoCookie, "", 0)
+	if err == errSignInEnded { // the cookie stays: its session may have another key, and applications to log out
 		p.askForSSOPassword(w, r, q)
 		return
 	}
@@ -172,8 +172,13 @@ func (p *singleSignOn) handleSSOPasswordForm(w http.ResponseWriter, r *http.Requ
 	if !p.requireFittingPerson(w, r, q, person) {
 		return
 	}
-	switch account, ok := p.people.findAccountOf(w, r, person); {
-	case !ok:
+	account, ok := p.people.findAccountOf(w, r, person)
+	if !ok {
+		return
+	}
+
+	p.browsers.claim(w, r, account)
+	switch {
 	case renews:
 		q.Session = oidc.Session{}
 		renewal := newRenewalStep(person, account)

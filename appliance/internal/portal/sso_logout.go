@@ -6,14 +6,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // logoutFlow ends a browser's sessions.
 type logoutFlow struct {
 	*site
-	detours     *detours
-	sessions    *sessions
+	browsers    *browsers
 	requests    *oidcRequests
 	ssoSessions *ssoSessions
 
@@ -33,7 +33,7 @@ func (p *logoutFlow) addLogoutRoutes() {
 	p.mux.HandleFunc("GET "+oidc.LogoutPath, p.handleLogout)
 	p.mux.HandleFunc("POST "+oidc.LogoutPath, p.handleLogout)
 	p.handleForm(logoutResumePath, func(w http.ResponseWriter, r *http.Request) { p.logOutOrAsk(w, r, p.readLogoutForm(r)) })
-	p.handleForm(logoutConfirmPath, func(w http.ResponseWriter, r *http.Request) { p.logOut(w, r, p.readLogoutForm(r)) })
+	p.handleAnyonesForm(logoutConfirmPath, func(w http.ResponseWriter, r *http.Request) { p.logOut(w, r, p.readLogoutForm(r)) })
 }
 
 // readLogoutForm returns the logout request that is sealed into the form.
@@ -83,10 +83,8 @@ func (p *logoutFlow) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout 
 
 func (p *logoutFlow) logOut(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
 	var said flash
-	if s, ok := p.ssoSessions.readSSOSession(w, r); ok && logout.ReturnTo == "" {
-		if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && a.FindSession(s.keyID) != nil {
-			said = said.withOpenApplications(a)
-		}
+	if logout.ReturnTo == "" {
+		said = said.withOpenApplications(p.findAccountOfSSO(w, r))
 	}
 
 	switch {
@@ -100,38 +98,45 @@ func (p *logoutFlow) logOut(w http.ResponseWriter, r *http.Request, logout oidc.
 	}
 }
 
-// endSessions signs the browser out of "My account" and of all ordinary clients. Unless ok, it has answered, and the browser keeps the
-// cookie with which it can try again.
-func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
-	if s, ok := p.sessions.readSession(w, r); ok {
-		p.tryToEndClusterSession(r.Context(), s.Account, s.ID)
+// findAccountOfSSO returns the account of the browser's single sign-on session, or nil if it has none that is valid.
+func (p *logoutFlow) findAccountOfSSO(w http.ResponseWriter, r *http.Request) *wire.Account {
+	s, ok := p.ssoSessions.readSSOSession(w, r)
+	if !ok {
+		return nil
 	}
-	p.setCookie(w, sessionCookie, "", 0)
-	p.sessions.forgetIssuedCodes(w)
-	p.sessions.forgetNewcomer(w, r)
-	p.guard.ForgetPages(w, r)
-	p.revokeDetour(w, r)
-	s, hasSession := p.ssoSessions.readSSOSessionToEnd(w, r)
-	if !hasSession {
-		return true
+
+	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
+	if err != nil || a.FindSession(s.keyID) == nil {
+		return nil
 	}
-	if err := p.ssoSessions.revokeSSOSession(r.Context(), s); err != nil {
-		p.Log.Error("ending a session", "error", err)
-		p.showMessage(w, r, http.StatusServiceUnavailable, logoutFailedPage)
-		return false
-	}
-	p.setCookie(w, ssoCookie, "", 0)
-	p.Log.Info("signed out", "account", s.Person.Login, "address", clientAddress(r))
-	return true
+	return a
 }
 
-// revokeDetour ends a detour in the cluster too. Its second factor could begin a new session, also from a copy of its cookies.
-func (p *logoutFlow) revokeDetour(w http.ResponseWriter, r *http.Request) {
-	if d, ok := p.detours.readDetour(w, r); ok {
-		if _, err := p.spendTicket(r.Context(), d.Request.Account, d.newTicket()); err != nil {
-			p.Log.Warn("ending a detour", "error", err)
-		}
-		p.tryToEndClusterSession(r.Context(), d.Request.Account, p.findKeyID(w, r, d.Proof.Key, d.Proof.Key.TokenKind))
+// handleSignOutForm answers the button on "My account".
+func (p *logoutFlow) handleSignOutForm(w http.ResponseWriter, r *http.Request) {
+	said := infoFlash("session.signed-out")
+	if a := p.findAccountOfSSO(w, r); a != nil {
+		said = said.withOpenApplications(a).followedBy("logged-out.lead")
 	}
-	p.detours.endDetour(w, r)
+
+	if p.endSessions(w, r) {
+		p.redirectHome(w, r, said)
+	}
+}
+
+// endSessions signs the browser out of everything that it has opened. Unless ok, it has answered with a page on which
+// the user can try again.
+func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
+	s, hasSession := p.ssoSessions.readSSOSessionToEnd(w, r)
+	if !p.browsers.release(w, r) {
+		v := logoutFailedPage.view(http.StatusServiceUnavailable)
+		v.Page = "logout-failed"
+		p.renderPage(w, r, v)
+		return false
+	}
+
+	if hasSession {
+		p.Log.Info("signed out", "account", s.Person.Login, "address", clientAddress(r))
+	}
+	return true
 }

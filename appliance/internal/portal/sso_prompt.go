@@ -20,6 +20,7 @@ import (
 type promptFlow struct {
 	*site
 	people       *people
+	browsers     *browsers
 	detours      *detours
 	secondFactor *secondFactor
 	requests     *oidcRequests
@@ -141,6 +142,13 @@ func (p *promptFlow) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.
 		p.admission.failStep(w, r, newPromptStep(q), "finding a person's account", err)
 		return
 	}
+
+	// A request that this browser has opened before claims nothing, or Back would end the next user's turn.
+	if !p.hasOpenedBefore(r) && p.browsers.claim(w, r, account) {
+		p.requests.reloadPromptWithCookies(w, r, q) // the browser must have its new id first
+		return
+	}
+
 	if q.Account = account; q.LDAP {
 		p.followDirectoryLanguage(w, r, person)
 	}

@@ -42,15 +42,20 @@ func (p *promptFlow) findOpeningTime(r *http.Request) time.Time {
 	return time.Now()
 }
 
+// hasOpenedBefore reports whether the request is a reload of a prompt.
+func (p *promptFlow) hasOpenedBefore(r *http.Request) bool {
+	return slices.ContainsFunc(p.readOpenings(r), func(o opening) bool { return o.Request == digestRequest(r) })
+}
+
 // recordOpening stores in a cookie when this browser opened the prompt. The browser must hold the request's ticket.
 // A reload keeps the first time.
 func (p *promptFlow) recordOpening(w http.ResponseWriter, r *http.Request, at, until time.Time) {
-	list, request := p.readOpenings(r), digestRequest(r)
-	if slices.ContainsFunc(list, func(o opening) bool { return o.Request == request }) {
+	if p.hasOpenedBefore(r) {
 		return
 	}
-	list = append(list, opening{Request: request, At: at.Unix(), Until: until.Unix()})
-	list = list[max(0, len(list)-maxOpenings):]
+
+	opened := opening{Request: digestRequest(r), At: at.Unix(), Until: until.Unix()}
+	list := keepNewest(append(p.readOpenings(r), opened), maxOpenings)
 	p.setCookie(w, openingsCookie, p.seal(openingsCookie, until, list), time.Until(until))
 }
 

@@ -26,6 +26,7 @@ type waivers struct {
 	enrolment *enrolmentFlow
 	admission *admission
 	sessions  *sessions
+	records   *browserRecords
 
 	purposes purposes
 
@@ -82,7 +83,7 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s stepR
 	person, err := p.Directory.FindByID(r.Context(), s.Person.ID)
 	if err == nil && s.For == promptPurpose {
 		offer.EnrolsHere = p.requests.canEnrolAtPrompt(requestOfStep(s))
-		offer.Key, err = p.waiveSignIn(w, r, s, person, d)
+		offer.Key, err = p.waiveSignIn(w, r, s, a, person, d)
 	}
 	if err != nil {
 		p.admission.failStep(w, r, s, "asking for a waiver", err)
@@ -103,7 +104,7 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s stepR
 // waiveSignIn has the cluster accept a sign-in without a second factor, and returns its session key.
 // The key is zero if the user needs a second factor here.
 func (p *waivers) waiveSignIn(
-	w http.ResponseWriter, r *http.Request, s stepRequest, person directory.Person, d access.Decision,
+	w http.ResponseWriter, r *http.Request, s stepRequest, a *wire.Account, person directory.Person, d access.Decision,
 ) (keyRef, error) {
 	q := requestOfStep(s)
 	waiver, err := p.rules.gate.FindWaiver(r.Context(), d.List, access.Request{Application: p.rules.findApplication(q.Client), Person: person}, s.Account)
@@ -120,6 +121,7 @@ func (p *waivers) waiveSignIn(
 	if err != nil || answer.Outcome != wire.Waived {
 		return keyRef{}, err
 	}
+	p.records.addSignIn(w, r, a, newSignIn{session: session})
 	p.Log.Info("second factor waived", "client", q.Client, "account", person.Login, "entry", answer.Entry, "address", clientAddress(r))
 	return key, nil
 }

@@ -17,6 +17,7 @@ type secondFactor struct {
 	*site
 	people    *people
 	sessions  *sessions
+	records   *browserRecords
 	admission *admission
 
 	Watcher     *push.Watcher
@@ -70,7 +71,7 @@ func (p *secondFactor) addStepRoutes() {
 	addRedrawer(p.site, "device-step", p.redrawDeviceStep)
 	p.handleForm("/step/back", p.admission.leaveRefusedStep)
 	p.handleForm("/step/device", p.handleDeviceForm)
-	p.handleForm("/step/state", p.awaitDenial)
+	p.handleAnyonesForm("/step/state", p.awaitDenial)
 	for path, next := range map[string]func(http.ResponseWriter, *http.Request, step){
 		"/step/code": p.handleCodeForm, "/step/passkey": p.handlePasskeyForm, "/step/send": p.sendCode, "/step/cancel": p.cancelStep,
 		"/step/ended": p.showEndedStep,

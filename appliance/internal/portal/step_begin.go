@@ -42,7 +42,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		return
 	}
 	if in.State == wire.SignInTrusted {
-		p.trustedBrowsers.setTrustCookie(w, s.Account, q.Browser, in.Issued)
+		p.trustedBrowsers.setTrustCookie(w, s.Account, browserTrust{Browser: q.Browser.Reveal(), Credential: in.Credential}, in.Issued)
 		p.completeStep(w, r, s, proofOfTrust(in))
 		return
 	}
@@ -81,7 +81,9 @@ func (p *secondFactor) chooseSignIn(
 		return q, true
 	}
 
-	q.Browser, q.BrowserToken = p.trustedBrowsers.readTrustCookie(r, s.Account)
+	if trust := p.trustedBrowsers.readTrust(r, s.Account); trust.Token != "" {
+		q.Browser, q.BrowserToken = wire.NewSecret(trust.Browser), wire.NewSecret(trust.Token)
+	}
 	device := p.findOwnDevice(r, a, policy.Offers)
 	canDeviceSign := device != nil && policy.Offers.TrustedBrowsers && q.BrowserToken.IsZero()
 	if !canDeviceSign {
@@ -112,11 +114,21 @@ func (p *secondFactor) resumeOrBeginSignIn(
 
 	// Not a.Account: a lying node could have answered with an account whose passkey it has.
 	in, attempt, err := p.signIns.Begin(r.Context(), s.Account, q)
-	if err == nil && in.State != wire.SignInTrusted {
+	if err != nil {
+		return nil, err
+	}
+
+	provers := []string{p.trustedBrowsers.readTrust(r, s.Account).Credential, p.readCookie(r, deviceCookie)}
+	if in.State == wire.SignInTrusted {
+		provers = append(provers, in.Credential)
+	}
+	p.records.addSignIn(w, r, a, newSignIn{id: in.ID, session: q.Session, provers: provers})
+
+	if in.State != wire.SignInTrusted {
 		s.Attempt, s.Until = attempt, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
 		p.openSignIns.rememberSignIn(w, r, *s)
 	}
-	return in, err
+	return in, nil
 }
 
 // showFirstPage offers the methods that can finish an open sign-in, or refuses the step if there is none.

@@ -90,7 +90,3 @@ func (p *openSignIns) resumeSignIn(w http.ResponseWriter, r *http.Request, s *st
 	s.Attempt, s.SessionKey, s.Until = open.Attempt, open.SessionKey, open.Until
 	return in
 }
-
-func isAwaitingProof(state string) bool {
-	return state == wire.SignInOpen || state == wire.SignInAllowed
-}

@@ -15,10 +15,14 @@ import (
 // trustedBrowsers keeps the cookies of the browsers that accounts trust.
 type trustedBrowsers struct {
 	*site
+	records *browserRecords
 }
 
 // browserTrust is the cookie of a browser that an account trusts.
-type browserTrust struct{ Browser, Token string }
+type browserTrust struct {
+	Browser, Token string
+	Credential     string `json:",omitzero"` // its id in the account, by which a sign-out finds its sessions
+}
 
 // trustCookieName returns the name of the cookie that marks a trusted browser.
 // It differs for each account, because users share computers.
@@ -26,18 +30,18 @@ func trustCookieName(account string) string {
 	return fmt.Sprintf("trust-%.6x", sha256.Sum256([]byte(account)))
 }
 
-// readTrustCookie returns the browser's id and token for an account; zero if it has none.
-func (p *trustedBrowsers) readTrustCookie(r *http.Request, account string) (browser, token wire.Secret) {
-	var t browserTrust
-	if p.unseal("trust\x00"+account, p.readCookie(r, trustCookieName(account)), &t) {
-		return wire.NewSecret(t.Browser), wire.NewSecret(t.Token)
+// readTrust returns the browser's trust for an account; zero if it has none.
+func (p *trustedBrowsers) readTrust(r *http.Request, account string) (t browserTrust) {
+	if !p.unseal("trust\x00"+account, p.readCookie(r, trustCookieName(account)), &t) {
+		return browserTrust{}
 	}
-	return browser, token
+	return t
 }
 
-func (p *trustedBrowsers) setTrustCookie(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
+// setTrustCookie stores a trust with the token that the cluster has issued, if it has.
+func (p *trustedBrowsers) setTrustCookie(w http.ResponseWriter, account string, t browserTrust, issued *wire.Issued) {
 	if issued != nil && !issued.BrowserToken.IsZero() {
-		t := browserTrust{browser.Reveal(), issued.BrowserToken.Reveal()}
+		t.Token = issued.BrowserToken.Reveal()
 		p.setCookie(w, trustCookieName(account), p.seal("trust\x00"+account, issued.ExpiresAt, t), time.Until(issued.ExpiresAt))
 	}
 }
@@ -51,7 +55,10 @@ func (p *trustedBrowsers) trustBrowser(w http.ResponseWriter, r *http.Request, s
 		p.Log.Warn("a browser doesn't become trusted", "account", s.Login, "error", err)
 		return
 	}
-	p.setTrustCookie(w, s.Account, q.Browser, answer.Issued)
+	if issued := answer.Issued; issued != nil {
+		p.setTrustCookie(w, s.Account, browserTrust{Browser: q.Browser.Reveal(), Credential: issued.Credential}, issued)
+		p.records.addProver(w, r, issued.Credential)
+	}
 }
 
 func nameBrowser(r *http.Request) string { return naming.NameBrowser(r.UserAgent()) }

@@ -2,7 +2,9 @@ package guard
 
 import (
 	"crypto/rand"
+	"crypto/subtle"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -39,6 +41,53 @@ func (g *Guard) isFormOfBrowser(w http.ResponseWriter, r *http.Request) bool {
 		}
 	}
 	return false
+}
+
+// formerFormsCookie has the beginnings of the form tokens that the browser had before RenewBrowser.
+const (
+	formerFormsCookie = "former-forms"
+	maxFormerForms    = 8
+	formerTokenLength = 16 // of base64, so 96 bits
+)
+
+// RenewBrowser gives the browser a new id. Nothing that was bound to the former one opens any more: no cookie, no form
+// and no page in the history. Only the name of RememberName is kept.
+func (g *Guard) RenewBrowser(w http.ResponseWriter, r *http.Request) {
+	knownName := g.readKnownName(w, r)
+	former := append(g.listFormerTokens(r), g.FormToken(w, r)[:formerTokenLength])
+	g.SetCookie(w, formerFormsCookie, strings.Join(former[max(0, len(former)-maxFormerForms):], "."), 0)
+
+	g.deleteCookies(w, r, pageKeyCookie)
+	g.deleteCookies(w, r, spareBrowserCookie)
+	ReplaceCookie(r, &http.Cookie{Name: g.CookieName(BrowserCookie)})
+	g.EnsureBrowserID(w, r)
+
+	if knownName != "" {
+		g.RememberName(w, r, knownName)
+	}
+}
+
+func (g *Guard) listFormerTokens(r *http.Request) []string {
+	return strings.Fields(strings.ReplaceAll(g.ReadCookie(r, formerFormsCookie), ".", " "))
+}
+
+// isFormerForm reports whether a form was given to this browser before RenewBrowser.
+func (g *Guard) isFormerForm(r *http.Request) bool {
+	token := r.PostForm.Get("csrf")
+	if len(token) < formerTokenLength {
+		return false
+	}
+
+	return slices.ContainsFunc(g.listFormerTokens(r), func(former string) bool {
+		return subtle.ConstantTimeCompare([]byte(former), []byte(token[:formerTokenLength])) == 1
+	})
+}
+
+// deleteCookies deletes the cookies whose names begin with a prefix.
+func (g *Guard) deleteCookies(w http.ResponseWriter, r *http.Request, prefix string) {
+	for _, cookie := range g.listCookies(r, prefix) {
+		ReplaceCookie(r, g.SetCookie(w, strings.TrimPrefix(cookie.Name, g.CookieName("")), "", 0))
+	}
 }
 
 // ReplaceCookie lets the rest of a request see a cookie that its answer sets.

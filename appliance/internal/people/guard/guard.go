@@ -81,6 +81,8 @@ func (g *Guard) FormToken(w http.ResponseWriter, r *http.Request) string {
 var (
 	ErrFormTooLarge = errors.New("the form is too large")
 	ErrForeignForm  = errors.New("the form doesn't have this browser's CSRF token; reload the page")
+	// ErrFormerForm is for a form that this browser has got before RenewBrowser. No other site has forged it.
+	ErrFormerForm = errors.New("the form is from before a sign-out, or before another user's sign-in")
 )
 
 // ReadForm parses a form of one of the site's pages. Read only r.PostForm afterwards: r.PostFormValue would take uploads of any size.
@@ -89,10 +91,14 @@ func (g *Guard) ReadForm(w http.ResponseWriter, r *http.Request) error {
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](r.ParseForm()); tooLarge {
 		return ErrFormTooLarge
 	}
-	if !g.isFormOfBrowser(w, r) {
-		return ErrForeignForm
+
+	switch {
+	case g.isFormOfBrowser(w, r):
+		return nil
+	case g.isFormerForm(r):
+		return ErrFormerForm
 	}
-	return nil
+	return ErrForeignForm
 }
 
 // ClientAddress is the IP address of the person.

@@ -84,8 +84,7 @@ func NameForLimits(name string, stripDomains []string) string {
 // owner out. They share one, because whoever once knew the password can have any number of such browsers.
 func (g *Guard) ChargePassword(w http.ResponseWriter, r *http.Request, name string) (refund func(), ok bool) {
 	name = directory.FoldName(name)
-	var known string
-	if g.Unseal(g.BindToBrowser(w, r, knownNameCookie), g.ReadCookie(r, knownNameCookie), &known) && directory.FoldName(known) == name {
+	if known := g.readKnownName(w, r); known != "" && directory.FoldName(known) == name {
 		return g.chargeBuckets(pairBucket(g.BindToBrowser(w, r, name)), nameBucket("known browsers", name))
 	}
 	network := clientNetwork(r)
@@ -94,5 +93,14 @@ func (g *Guard) ChargePassword(w http.ResponseWriter, r *http.Request, name stri
 
 // RememberName notes that the password of a name was right in this browser: see ChargePassword.
 func (g *Guard) RememberName(w http.ResponseWriter, r *http.Request, name string) {
-	g.SetCookie(w, knownNameCookie, g.Seal(g.BindToBrowser(w, r, knownNameCookie), time.Now().Add(year), name), year)
+	sealed := g.Seal(g.BindToBrowser(w, r, knownNameCookie), time.Now().Add(year), name)
+	ReplaceCookie(r, g.SetCookie(w, knownNameCookie, sealed, year))
+}
+
+// readKnownName returns the name of RememberName, or "".
+func (g *Guard) readKnownName(w http.ResponseWriter, r *http.Request) (name string) {
+	if !g.Unseal(g.BindToBrowser(w, r, knownNameCookie), g.ReadCookie(r, knownNameCookie), &name) {
+		return ""
+	}
+	return name
 }

@@ -75,13 +75,6 @@ func (g *Guard) decryptPage(r *http.Request, text string) (compressed []byte, br
 	return nil, ""
 }
 
-// ForgetPages deletes the browser's keys, so that nothing in its history opens any more.
-func (g *Guard) ForgetPages(w http.ResponseWriter, r *http.Request) {
-	for _, key := range g.listCookies(r, pageKeyCookie) {
-		ReplaceCookie(r, g.SetCookie(w, strings.TrimPrefix(key.Name, g.CookieName("")), "", 0))
-	}
-}
-
 func (g *Guard) listPageKeys(r *http.Request) []*http.Cookie {
 	keys := g.listCookies(r, pageKeyCookie)
 	return keys[:min(len(keys), maxTabsAtOnce)]

@@ -47,6 +47,8 @@ type Config struct {
 	ChargeAttempt func(r *http.Request) (refund func(), ok bool)
 	// MarkBrowser tells the portal's own pages which device this browser is.
 	MarkBrowser func(w http.ResponseWriter, deviceID string)
+	// ClaimBrowser ends what other users have opened in the browser in which an account has got a device.
+	ClaimBrowser func(w http.ResponseWriter, r *http.Request, account string) (hasChanged bool)
 	// AdmitInvitation turns a link's token into the one for the cluster. That is zero if the access rules refuse it.
 	AdmitInvitation func(ctx context.Context, account string, token wire.Secret) (wire.Secret, error)
 	// RedeemPass returns ErrPass unless the owner has asked for a new device. A pass works for only one key.

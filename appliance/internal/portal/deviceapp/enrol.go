@@ -110,6 +110,7 @@ func (app *App) CompleteEnrolment(ctx context.Context, call Call, binding *wire.
 	login, _ := app.FindLogin(ctx, binding.Account) // without it, the app keeps the name that it has shown
 	app.Log.Info("enrolled an app", "account", cmp.Or(login, binding.Account), "credential", binding.Credential, "address", call.Request.RemoteAddr)
 
+	app.ClaimBrowser(call.Writer, call.Request.WithContext(ctx), binding.Account)
 	token := app.issueToken(call.Writer, deviceName{Account: binding.Account, ID: binding.Credential})
 	return Enrolment{token, binding, login, app.DescribeOutlook(call.Request, binding.Account)}
 }

@@ -2,6 +2,33 @@
 (() => {
   if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // see keepPage
 
+  /** Ends a page that shows its secret once: see site_secret_page.go. */
+  const endSecretPage = () => {
+    document.querySelector("main")?.remove();
+    location.replace(`${location.pathname}?left`);
+  };
+
+  /** Reports whether the user has left this secret before, and notes that they see it now. @param {string} id */
+  const isComingBack = (id) => {
+    try {
+      const wasShown = localStorage.getItem("strongroom-shown-secret") === id;
+      localStorage.setItem("strongroom-shown-secret", id);
+
+      // A redirect has kept the user from leaving. A phone discards a tab while its user is in a password manager.
+      const [load] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
+      const hasStayed = load.type === "reload" || load.redirectCount > 0 || Reflect.get(document, "wasDiscarded");
+      return wasShown && !hasStayed;
+    } catch {
+      return false; // the browser allows no storage
+    }
+  };
+
+  const { secret } = document.body.dataset;
+  if (secret) {
+    if (isComingBack(secret)) endSecretPage();
+    addEventListener("pageshow", (event) => event.persisted && endSecretPage());
+  }
+
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions(); // see readZone
   const secure = location.protocol === "https:" ? "; secure" : "";
   document.cookie = `${document.body.dataset.zoneCookie}=${timeZone}; path=/; samesite=lax${secure}`;
