@@ -29,12 +29,16 @@ func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c
 		return
 	}
 	now := time.Now()
-	contents := devicePass{c.StepUp, now.UnixMilli(), c.Person.Password, c.proofRecord}
+	lastAddition := findLastAddition(c.account, wire.KindDevice)
+	contents := devicePass{
+		StepUp: c.StepUp, IssuedMS: now.UnixMilli(), Password: c.Person.Password, proofRecord: c.proofRecord,
+		AfterMS: max(lastAddition.UnixMilli(), 0) + 1,
+	}
 	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), contents)
 	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
 	page := deviceSetupPage{
 		Login: c.Name, Link: link.URL(""), Account: c.Account,
-		LastAddition: findLastAddition(c.account, wire.KindDevice), Until: now.Add(passLife),
+		LastAddition: lastAddition, Until: now.Add(passLife),
 		Provers: slices.Collect(maps.Keys(c.proofRecord.By)),
 	}
 	p.showDeviceSetup(w, r, page, c.form.Get("do") == "add-this-device")

@@ -53,6 +53,8 @@ func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
 		p.sessions.showPasswordPage(w, r, said, status)
 		return
 	}
+
+	r = withRetryPage(r, func(said flash, status int) { p.sessions.showPasswordPage(w, r, said, status) })
 	account, ok := p.people.findAccountOf(w, r, person)
 	if !ok {
 		return

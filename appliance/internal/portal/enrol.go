@@ -223,6 +223,10 @@ func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page se
 
 // redrawSeed shows the page with the QR code again. It never shows a seed that is already in use.
 func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page seedPage, v view) {
+	if page.URI == "" { // the page has no secret, so its form needn't wait for the cluster
+		r = withRetryPage(r, func(said flash, _ int) { p.drawSeed(w, r, page, said) })
+	}
+
 	a, err := p.Cluster.GetAccount(r.Context(), page.Account)
 	if err != nil {
 		p.showCallError(w, r, "reading an account", err)
@@ -266,6 +270,8 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
 		return
 	}
+
+	r = withRetryPage(r, func(said flash, _ int) { p.showSeed(w, r, e, &wire.Issued{}, said) })
 	if _, ok := p.people.requireOwner(w, r, e.Account, e.Person); !ok {
 		return
 	}
@@ -278,7 +284,7 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 	case k == nil:
 		p.showQRCodeOver(w, r, e, a)
 	case !k.Unused: // otherwise, this form would sign in without a password
-		p.showMessage(w, r, http.StatusBadRequest, appIsSetUpPage)
+		p.answerSecondFirstCode(w, r)
 	case p.requireSeedAllowed(w, r, e, a):
 		if by, said := p.checkFirstCode(w, r, e, a); said.Bad {
 			p.showSeed(w, r, e, &wire.Issued{}, said)
@@ -288,6 +294,16 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 			p.finishEnrolment(w, r, a, issuedCodes{Login: e.Login, Enrolled: withApp, Proof: by, OffersPasskey: offersPasskey})
 		}
 	}
+}
+
+// answerSecondFirstCode answers a form whose app is set up already, as after a double click. The backup codes of the first
+// click may still be waiting.
+func (p *enrolmentFlow) answerSecondFirstCode(w http.ResponseWriter, r *http.Request) {
+	if p.readCookie(r, issuedCodesCookie) != "" {
+		http.Redirect(w, r, issuedCodesPath, http.StatusSeeOther)
+		return
+	}
+	p.showMessage(w, r, http.StatusBadRequest, appIsSetUpPage)
 }
 
 // checkFirstCode verifies the code in a sign-in, because making backup codes needs one.

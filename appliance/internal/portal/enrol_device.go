@@ -38,6 +38,9 @@ type devicePass struct {
 	IssuedMS int64
 	Password directory.PasswordMark `json:",omitzero"`
 	proofRecord
+
+	// AfterMS is one more than the time at which the account's newest device was added. It tells that the pass is used.
+	AfterMS int64 `json:"After,omitzero"`
 }
 
 func (p *deviceSetup) addDeviceAppRoutes() {
@@ -88,6 +91,21 @@ func (p *deviceSetup) redeemDevicePass(ctx context.Context, account, sealed stri
 		return err
 	}
 	return deviceapp.Redemption{StepUp: pass.StepUp, Account: a, IsSpent: !isReserved, Spend: spend}, err
+}
+
+// isDevicePassOver reports whether a pass is known to add no device. It changes nothing.
+func (p *deviceSetup) isDevicePassOver(ctx context.Context, account, sealed string) bool {
+	var pass devicePass
+	if !p.unseal(devicePassPurpose(account), sealed, &pass) {
+		return true
+	}
+
+	a, err := p.Cluster.GetAccount(ctx, account)
+	if err != nil {
+		return wire.ProblemName(err) == "not-found"
+	}
+	isUsed := pass.AfterMS != 0 && findLastAddition(a, wire.KindDevice).UnixMilli() >= pass.AfterMS
+	return isUsed || !pass.isValidFor(a)
 }
 
 func (pass devicePass) ticket(publicKey []byte, keep bool) wire.Ticket {

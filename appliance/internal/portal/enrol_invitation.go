@@ -86,16 +86,20 @@ func (p *enrolmentFlow) tellInvitationState(w http.ResponseWriter, r *http.Reque
 	writeJSON(w, http.StatusOK, state)
 }
 
-// appInvitation is the invitation that the app was opened with.
+// appInvitation is the invitation that the app was opened with, or the pass from "My account".
 type appInvitation struct {
 	Account string      `json:"account"`
 	Token   wire.Secret `json:"token"`
+	Pass    string      `json:"pass"`
 }
 
 // tellAppInvitationState answers the app, which asks before it creates a key and the passkey of its lock.
 func (p *enrolmentFlow) tellAppInvitationState(ctx context.Context, call deviceapp.Call, q *appInvitation) (any, error) {
 	if !wire.IsAccountName(q.Account) {
 		return invitationState{IsOver: true}, nil
+	}
+	if q.Pass != "" {
+		return invitationState{IsOver: p.deviceSetup.isDevicePassOver(ctx, q.Account, q.Pass)}, nil
 	}
 	return p.checkInvitation(call.Request.WithContext(ctx), letters.Link{Account: q.Account, Token: q.Token}), nil
 }

@@ -118,12 +118,14 @@ func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Requ
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
 		return
 	}
+
+	withForm := withRetryPage(r, func(said flash, status int) { p.showRenewalPage(w, r, renewal, said, status) })
 	switch a, err := p.Cluster.GetAccount(r.Context(), renewal.Account); {
 	case err != nil && wire.ProblemName(err) != "not-found":
-		p.showCallError(w, r, "reading an account", err)
+		p.showCallError(w, withForm, "reading an account", err)
 	case err != nil || !renewal.Record.isValidFor(a):
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
-	case p.requireRenewalAllowed(w, r, renewal, a):
+	case p.requireRenewalAllowed(w, withForm, renewal, a):
 		if said, status := p.renewPassword(w, r, renewal); said.Bad {
 			p.showRenewalPage(w, r, renewal, said, status)
 			return

@@ -25,6 +25,10 @@ func (p *expiredPasswords) resumeSignIn(
 		return
 	}
 
+	r = withRetryPage(r, func(said flash, _ int) {
+		said.Sentences = append(infoFlash(changedText).Sentences, said.Sentences...)
+		p.leaveRenewal(w, r, renewal.Carry, ssoPasswordPage{said: said, Name: renewal.Person.Login})
+	})
 	next := p.newStepAfterRenewal(renewal, person)
 	isKept := p.reportNewPasswordAndKeepSession(r.Context(), renewal, next.Person.Password)
 	if !isKept || !p.canRenewalFinishStep(w, r, renewal, next) {

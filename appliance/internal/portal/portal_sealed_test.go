@@ -87,7 +87,10 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 
 // displayOnlyFields are newer than the last release. They decide what a page shows, and nothing else.
 // An entry has the record's name and the fields' paths, such as "kept-page": {"Said.Field"}.
-var displayOnlyFields = map[string][]string{}
+var displayOnlyFields = map[string][]string{
+	"device-pass": {"After"},
+	"kept-page":   {"View.Retry"},
+}
 
 // newCheckFields are newer than the last release, and ask for a check that it doesn't make. If it drops one, that
 // sign-in is only as safe as with that release.

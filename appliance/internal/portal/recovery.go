@@ -107,9 +107,11 @@ func (p *recoveryFlow) showRecoveryStart(w http.ResponseWriter, r *http.Request,
 // startRecovery handles the form that starts an account recovery.
 // It requires the password, so that a name alone neither notifies a phone nor reveals whether it exists.
 func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
+	r = withRetryPage(r, func(said flash, status int) { p.showRecoveryStart(w, r, said, status) })
 	if !p.requireRecoveryOffer(w, r) {
 		return
 	}
+
 	name := readUserName(r)
 	a, refusal := p.findAccountToRecover(w, r, name, wire.NewSecret(r.PostForm.Get("password")))
 	if refusal.Bad {

@@ -102,6 +102,7 @@ type view struct {
 	Outlook  []string   `json:",omitzero"` // the paragraphs that end an enrolment
 	ShownIn  sessionRef `json:",omitzero"` // for a page with a secret
 	SecretID string     `json:",omitzero"` // names a page that shows its secret once: see renderSecretPage
+	Retry    *retry     `json:",omitzero"` // for a page about a passing error
 
 	frame `json:"-"`
 }
@@ -175,6 +176,7 @@ func (p *site) showMessage(w http.ResponseWriter, r *http.Request, status int, n
 
 // showCallError shows why a call of the cluster has failed.
 func (p *site) showCallError(w http.ResponseWriter, r *http.Request, doing string, err error) {
-	said, status := p.logAndExplainError(doing, err)
-	p.showMessage(w, r, status, messagePage{Title: "error.title", Body: said.Sentences})
+	if v, answered := p.explainFailedCall(r, doing, err); !answered {
+		p.renderPage(w, r, v)
+	}
 }

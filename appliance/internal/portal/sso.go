@@ -163,10 +163,17 @@ func (p *singleSignOn) handleSSOPasswordForm(w http.ResponseWriter, r *http.Requ
 		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled"})
 		return
 	}
+
+	request := q // without the user, whom the rest adds
+	showAgain := func(said flash, status int) {
+		p.showSSOPasswordPage(w, r, ssoPasswordPage{request: request, said: said, status: status, Name: readUserName(r)})
+	}
+	r = withRetryPage(r, showAgain)
+
 	person, said, status := p.people.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
 	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
 	if said.Bad && !renews {
-		p.showSSOPasswordPage(w, r, ssoPasswordPage{request: q, said: said, status: status, Name: readUserName(r)})
+		showAgain(said, status)
 		return
 	}
 	if !p.requireFittingPerson(w, r, q, person) {

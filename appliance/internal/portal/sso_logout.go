@@ -2,6 +2,7 @@ package portal
 
 import (
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -130,7 +131,7 @@ func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok boo
 	s, hasSession := p.ssoSessions.readSSOSessionToEnd(w, r)
 	if !p.browsers.release(w, r) {
 		v := logoutFailedPage.view(http.StatusServiceUnavailable)
-		v.Page = "logout-failed"
+		v.Retry = &retry{Address: "/sign-out", Fields: url.Values{"again": {"yes"}}}
 		p.renderPage(w, r, v)
 		return false
 	}

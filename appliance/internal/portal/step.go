@@ -42,6 +42,8 @@ type step struct {
 	isReopened bool
 	onBegun    func(step) // takes the place of the first page; nil: that is shown
 
+	provedAt time.Time // zero unless an earlier request has had the proof: see provedStep
+
 	// beginStep sets these.
 	Why         string // the id of a text that tells the person what their passkey signs
 	Attempt     client.Attempt
@@ -70,6 +72,7 @@ func (p *secondFactor) addStepRoutes() {
 	addRedrawer(p.site, "step", p.redrawStep)
 	addRedrawer(p.site, "device-step", p.redrawDeviceStep)
 	p.handleForm("/step/back", p.admission.leaveRefusedStep)
+	p.handleForm(provedStepPath, p.handleProvedStepForm)
 	p.handleForm("/step/device", p.handleDeviceForm)
 	p.handleAnyonesForm("/step/state", p.awaitDenial)
 	for path, next := range map[string]func(http.ResponseWriter, *http.Request, step){
@@ -111,6 +114,10 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 		}
 	}
 
+	if !q.BackupCode.IsZero() && !p.requireCompletable(w, r, s) {
+		return
+	}
+
 	ctx := r.Context()
 	// A step-up needs only a session cookie, so its wrong codes say nothing about the password.
 	if !s.Change && p.purposes.findTerms(s.stepRequest).followsPassword {
@@ -127,6 +134,9 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 // completeStep passes a verified second factor to the step's purpose.
 // If a page was shown, it asks the directory again: the user may have left while it was open.
 func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
+	if by.StepUp != "" {
+		r = p.withRetryOfProof(w, r, s, by)
+	}
 	by = p.addKeyToProof(w, r, by, s.SessionKey)
 
 	var a *wire.Account
@@ -140,6 +150,7 @@ func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s st
 	mayTrustBrowser := by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID
 	if r.PostForm.Get("trust") != "" && mayTrustBrowser {
 		p.trustedBrowsers.trustBrowser(w, r, s, by)
+		r.PostForm.Del("trust") // a retry needn't do that again
 	}
 
 	p.Log.Info("second factor accepted",

@@ -20,8 +20,9 @@ func (p *admission) refuse(w http.ResponseWriter, r *http.Request, q stepRequest
 
 // failStep is refuse for a call that has failed.
 func (p *admission) failStep(w http.ResponseWriter, r *http.Request, q stepRequest, doing string, err error) {
-	said, status := p.logAndExplainError(doing, err)
-	p.refuse(w, r, q, status, messagePage{Title: "error.title", Body: said.Sentences})
+	if v, answered := p.explainFailedCall(r, doing, err); !answered {
+		p.showRefusal(w, r, stepRequest{For: q.For, Carry: q.Carry, Back: q.Back}, v)
+	}
 }
 
 // refuseEntrant refuses a step because of the access rules or allowed_groups.

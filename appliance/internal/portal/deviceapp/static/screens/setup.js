@@ -31,30 +31,38 @@ export function getLastInvitation() {
 /** @param {SetupLink} link */
 export async function showSetup({ login, ...proof }) {
   const fragment = location.hash;
-  const isOver = await isInvitationOver(proof);
+  showScreen("checking", createBrand(), createHero({ icon: "phone", tone: "quiet", title: text("setup.checking") }));
+  const isOver = await isLinkOver(proof);
   if (location.hash !== fragment) return; // another screen was chosen meanwhile
-  if (isOver) return showUsedInvitation();
+  if (isOver) return showUsedLink(proof);
 
   if (proof.token) lastInvitation = fragment;
   return showSetupForm(login, (device) => post("enrol", { ...proof, device }));
 }
 
+/** For how long the form waits for the check of its link. */
+const maxCheckMS = 5000;
+
 /**
  * Asks before anything is created. Otherwise, a used link would leave a useless passkey on the phone.
- * @param {{account: string, token?: string}} invitation
+ * @param {Omit<SetupLink, "login">} link
  * @returns {Promise<boolean>} false if the portal can't tell; the enrolment then finds out
  */
-async function isInvitationOver({ account, token }) {
-  if (!token) return false;
-  const state = await post("check-invitation", { account, token }).catch(() => undefined);
+async function isLinkOver(link) {
+  const call = new AbortController();
+  const timer = setTimeout(() => call.abort(), maxCheckMS);
+  const state = await post("check-invitation", link, call).catch(() => undefined);
+  clearTimeout(timer);
   return state?.over === true;
 }
 
-function showUsedInvitation() {
+/** @param {Omit<SetupLink, "login">} link */
+function showUsedLink({ pass }) {
   lastInvitation = "";
+  const title = pass ? text("setup.link-over") : text("setup.over");
   showScreen(
     "invitation-over",
-    createHero({ icon: "warning", tone: "bad", title: text("setup.over") }, text("problem.invitation")),
+    createHero({ icon: "warning", tone: "bad", title }, pass ? text("problem.pass") : text("problem.invitation")),
     createActions(create("a", { id: "back", class: "button main", href: "#" }, text("back"))),
   );
 }
