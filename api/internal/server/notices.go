@@ -213,7 +213,7 @@ func codeMessageText(n node.Notice, code string) string {
 	text := code + " is your sign-in code." + secret
 	switch findUseOfCode(n) {
 	case codeForRecovery:
-		text = code + " is your code to confirm or stop the recovery of your account." + secret
+		text = code + " is your code for the recovery of your account." + secret
 	case codeForPhone:
 		text = code + " is the code that confirms your phone number."
 	}
@@ -284,5 +284,5 @@ func noticeMessageText(n node.Notice) string {
 	case account.NoticeRecoveryCompleted:
 		return "Your account was recovered and has a new device. Your earlier devices are no longer trusted."
 	}
-	return "The recovery of your account was stopped."
+	return "The recovery of your account was stopped. If you didn't start it, change your password now."
 }

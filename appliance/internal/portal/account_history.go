@@ -12,6 +12,7 @@ import (
 
 // historyPage is the template data of the page that lists a user's recent sign-ins.
 type historyPage struct {
+	Recovery *runningRecovery
 	Warnings *openWarnings
 	Rows     []historyRow
 	Gaps     []string // ids of texts that say what the list is missing
@@ -32,7 +33,7 @@ func (p *myAccount) showHistory(w http.ResponseWriter, r *http.Request, s sessio
 		history = &wire.History{Incomplete: true}
 	}
 
-	page := historyPage{Warnings: findOpenWarnings(a), Gaps: listHistoryGaps(history)}
+	page := historyPage{Recovery: findRunningRecovery(a), Warnings: findOpenWarnings(a), Gaps: listHistoryGaps(history)}
 	l := p.languageOf(r)
 	credentials := naming.ListCredentials(a, s.Name, l)
 	for _, signIn := range history.SignIns {

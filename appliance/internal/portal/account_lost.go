@@ -91,7 +91,7 @@ func (p *myAccount) showLossQuestion(w http.ResponseWriter, r *http.Request, c a
 		}
 	}
 	data["Numbers"] = numbers
-	p.renderPage(w, r, view{Page: "question", Title: "ask.lost.title", Data: data})
+	p.renderPage(w, r, view{Page: "question", Title: "ask.lost.title", Data: data, EndsRecovery: c.account.Recovery != nil})
 }
 
 // suspendLostDevice reports a theft, as the help desk would. That ends this browser's sessions too: without a fresh
@@ -147,6 +147,10 @@ func (p *myAccount) adviseAfterLossReport(r *http.Request, c accountChange, said
 	said = said.followedBy("account.sessions.others-ended")
 	if hasCredentialOfKind(c.account, wire.KindAppPassword) && !said.Bad {
 		said = said.followedBy("account.lost.app-passwords")
+	}
+
+	if c.account.Recovery != nil && a.Recovery == nil {
+		said = said.followedBy("account.lost.recovery")
 	}
 
 	mayHaveBeenOnIt := func(k wire.Credential) bool {

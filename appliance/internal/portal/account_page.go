@@ -19,6 +19,7 @@ type accountPage struct {
 	Advice      string // the id of a text
 	Credentials []naming.Credential
 	Sessions    []sessionRow
+	Recovery    *runningRecovery
 	Warnings    *openWarnings
 	NewFactors  []naming.Credential // to review after a warning
 
@@ -101,6 +102,7 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 		Advice:            adviseOn(a, offers, !p.PasskeyIsEnough || len(codeServices) > 0),
 		Credentials:       arrangeCredentials(naming.ListCredentials(a, s.Name, p.languageOf(r)), a.Protection.KeysOnly),
 		Sessions:          p.listSessions(w, r, s, a),
+		Recovery:          findRunningRecovery(a),
 		Warnings:          findOpenWarnings(a),
 		OpenApplications:  strings.Join(a.ApplicationsWithoutLogout, ", "),
 		Instructions:      letters.DescribeGateways(p.languageOf(r), outlook),

@@ -194,6 +194,8 @@ type seedPage struct {
 	enrolment
 	URI          string // empty after a wrong code, or if the form was sent twice
 	OffersDevice bool
+
+	endsRecovery bool // redrawSeed sets it
 }
 
 var (
@@ -204,7 +206,7 @@ var (
 // showSeed asks for the first code.
 func (p *enrolmentFlow) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, issued *wire.Issued, said flash) {
 	offersDevice := e.Link != "" && p.fetchInvitationOffer(r).Device // a newcomer who came with their password has had no choice yet
-	p.drawSeed(w, r, seedPage{e, issued.URI.Reveal(), offersDevice}, said)
+	p.drawSeed(w, r, seedPage{enrolment: e, URI: issued.URI.Reveal(), OffersDevice: offersDevice}, said)
 }
 
 func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page seedPage, said flash) {
@@ -215,7 +217,7 @@ func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page se
 	}
 
 	p.renderPage(w, r, view{
-		Page: "enrol", Title: "enrol.title", Said: said, State: page, Outlook: waits,
+		Page: "enrol", Title: "enrol.title", Said: said, State: page, Outlook: waits, EndsRecovery: page.endsRecovery,
 		Flow: p.seal(p.bindToBrowser(w, r, "enrolment"), time.Now().Add(enrolmentLifetime), page.enrolment),
 		Data: map[string]any{"Account": page.Login, "Link": page.Link, "URI": wire.NewSecret(page.URI), "OffersDevice": page.OffersDevice},
 	})
@@ -240,6 +242,7 @@ func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page 
 	case !k.Unused:
 		p.keptPages.leaveFinishedPage(w, r, appIsSetUpPage)
 	case p.requireSeedAllowed(w, r, page.enrolment, a):
+		page.endsRecovery = a.Recovery != nil
 		p.drawSeed(w, r, page, v.Said)
 	}
 }

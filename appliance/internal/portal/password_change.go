@@ -35,11 +35,17 @@ func (p *passwordChange) openForm(w http.ResponseWriter, r *http.Request, s sess
 		p.myAccount.beginStepUp(w, r, c)
 		return
 	}
-	p.showForm(w, r, s, flash{}, http.StatusOK)
+	p.showForm(w, r, s, a, flash{}, http.StatusOK)
 }
 
-func (p *passwordChange) showForm(w http.ResponseWriter, r *http.Request, s session, said flash, status int) {
-	p.renderPage(w, r, view{Page: "new-password", Title: "new-password.title", Status: status, Said: said, Data: s.Name})
+func (p *passwordChange) showForm(
+	w http.ResponseWriter, r *http.Request, s session, a *wire.Account, said flash, status int,
+) {
+	isAtRisk := a.PasswordWatch != nil && a.PasswordWatch.AtRisk
+	p.renderPage(w, r, view{
+		Page: "new-password", Title: "new-password.title", Status: status, Said: said, Data: s.Name,
+		EndsRecovery: isAtRisk && a.Recovery != nil,
+	})
 }
 
 // handleNewPassword changes the password, and signs the browser out. It takes an older proof than openForm does, which leaves
@@ -50,7 +56,7 @@ func (p *passwordChange) handleNewPassword(w http.ResponseWriter, r *http.Reques
 		return
 	}
 	if said, status := p.replacePassword(w, r, s); said.Bad {
-		p.showForm(w, r, s, said, status)
+		p.showForm(w, r, s, a, said, status)
 		return
 	}
 

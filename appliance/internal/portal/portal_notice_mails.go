@@ -25,6 +25,8 @@ func (c Config) composeNoticeMail(n wire.Notice, a *wire.Account, to letters.Add
 		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.not-me"), l.Text("history.warning.afterwards"))
 	case n.Type == wire.NoticePasswordReset || n.Type == wire.NoticePasswordChanged: // the owner no longer knows the password
 		paragraphs = append(paragraphs, l.Text("mail.advice.ask"))
+	case n.Type == wire.NoticeRecoveryCancelled:
+		paragraphs = append(paragraphs, c.adviseNewPassword(l, "note.recovery-stopped.body"))
 	case n.Data.LinkToken.IsZero():
 		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.change-password"))
 	case n.Type == wire.NoticeProtectionOn:

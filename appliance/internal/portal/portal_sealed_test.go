@@ -88,8 +88,12 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 // displayOnlyFields are newer than the last release. They decide what a page shows, and nothing else.
 // An entry has the record's name and the fields' paths, such as "kept-page": {"Said.Field"}.
 var displayOnlyFields = map[string][]string{
-	"device-pass": {"After"},
-	"kept-page":   {"View.Retry"},
+	"device-pass":  {"After"},
+	"device-step":  {"Step.EndsRecovery", "Step.SkipsTrust"},
+	"kept-page":    {"View.Retry", "View.EndsRecovery"},
+	"step":         {"EndsRecovery", "SkipsTrust"},
+	"step-page":    {"EndsRecovery", "SkipsTrust"},
+	"waiver-offer": {"Step.EndsRecovery", "Step.SkipsTrust"},
 }
 
 // newCheckFields are newer than the last release, and ask for a check that it doesn't make. If it drops one, that
@@ -97,11 +101,11 @@ var displayOnlyFields = map[string][]string{
 var newCheckFields = map[string][]string{
 	"browser-trust": {"Credential"},
 	"kept-page":     {"View.SecretID"},
-	"device-step":   {"Step.Attempt.unconfirmed"},
+	"device-step":   {"Step.Attempt.unconfirmed", "Step.KeptRecovery"},
 	"open-sign-ins": {"Attempt.unconfirmed"},
-	"step":          {"Attempt.unconfirmed"},
-	"step-page":     {"Attempt.unconfirmed"},
-	"waiver-offer":  {"Step.Attempt.unconfirmed"},
+	"step":          {"Attempt.unconfirmed", "KeptRecovery"},
+	"step-page":     {"Attempt.unconfirmed", "KeptRecovery"},
+	"waiver-offer":  {"Step.Attempt.unconfirmed", "Step.KeptRecovery"},
 }
 
 // unreadFields are sealed by the last release, but it doesn't depend on their values, so this one leaves them out.

@@ -63,7 +63,7 @@ func (p *recoveryFlow) addRecoveryRoutes() {
 	p.handleAnyonesForm("/recovery/start", p.startRecovery)
 	p.handleForm("/recovery/send", p.requireRecoveryPass(forFollowing, p.sendRecoveryCode))
 	p.handleForm("/recovery/code", p.requireRecoveryPass(forFollowing, p.confirmRecoveryByCode))
-	p.handleForm("/recovery/withdraw", p.requireRecoveryPass(forWithdrawing, p.withdrawRecovery))
+	p.handleForm("/recovery/withdraw", p.requireRecoveryPass(forWithdrawing, p.handleStopForm))
 }
 
 // offersRecovery reports whether a recovery can be started and finished here. It ends with a new web app.
@@ -305,11 +305,27 @@ func (p *recoveryFlow) explainRecoveryAnswer(answer *wire.Answer, err error, suc
 	return explainRefusal(answer)
 }
 
+// handleStopForm stops a recovery. Only a stop by its own link waives the pause before the next one. Otherwise, a
+// stranger whose recovery was stopped could start another the next day.
+func (p *recoveryFlow) handleStopForm(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+	flow := r.PostForm.Get("flow")
+	hasLink := p.unseal(forFollowing, flow, &recoveryPass{})
+
+	switch {
+	case hasLink && r.PostForm.Get("sure") == "":
+		p.renderPage(w, r, view{Page: "recovery-stop", Title: "recovery-stop.title", Flow: flow})
+	case hasLink:
+		p.withdrawRecovery(w, r, pass)
+	case p.people.requireRecoveryStopped(w, r, pass.Account, pass.Recovery):
+		p.showMessage(w, r, http.StatusOK, recoveryStoppedPage)
+	}
+}
+
 func (p *recoveryFlow) withdrawRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	err := p.Cluster.WithdrawRecovery(web.Once(r), pass.Account, pass.Recovery)
 	switch name := wire.ProblemName(err); {
 	case name == "ended" || name == "not-found":
-		p.showRecoveryIsOver(w, r, notePage("note.recovery-over"))
+		p.showRecoveryIsOver(w, r, recoveryWasOverPage)
 	case err != nil:
 		p.showCallError(w, r, "withdrawing a recovery", err)
 	default:

@@ -146,6 +146,7 @@ var mailsByNotice = map[string]string{
 	wire.NoticeRecoveryStarted:   "mail.recovery",
 	wire.NoticeRecoveryShortened: "mail.recovery",
 	wire.NoticeRecoveryGranted:   "mail.recovery",
+	wire.NoticeRecoveryCancelled: "mail.recovery-stopped",
 	wire.NoticeRecoveryCompleted: "mail.recovered",
 	wire.NoticeKeysOnlyOn:        "mail.keys-only-on",
 	wire.NoticeKeysOnlyOff:       "mail.keys-only-off",

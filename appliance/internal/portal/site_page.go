@@ -96,6 +96,7 @@ type view struct {
 	OffersVeto    bool   `json:",omitzero"` // the page links to the one that stops a change
 	OffersAccount bool   `json:",omitzero"` // the page has the button that leads from a prompt to "my account"
 	LinksAccount  bool   `json:",omitzero"` // the page has a plain link to "my account" instead
+	EndsRecovery  bool   `json:",omitzero"` // the page warns that its form ends a recovery
 	Data          any    `json:",omitzero"`
 	State         any    `json:"-"` // for a page with a redrawer
 

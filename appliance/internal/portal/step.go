@@ -44,22 +44,25 @@ type step struct {
 
 	provedAt time.Time // zero unless an earlier request has had the proof: see provedStep
 
+	KeptRecovery string `json:",omitzero"` // the id of the recovery that the user has called their own
+
 	// beginStep sets these.
-	Why         string // the id of a text that tells the person what their passkey signs
-	Attempt     client.Attempt
-	Key         *wire.PasskeyGet // nil: no passkey is offered
-	Tenant      string           // as the node has named it; only a portal of release 1.11 reads it
-	Astray      bool             // there are passkeys, but the policy doesn't list the portal's origin
-	OwnDevice   string           `json:",omitzero"` // the app in this browser, if it can allow the sign-in
-	SignInNonce string           `json:",omitzero"` // for that app, in base64
-	SignIn      string
-	SessionKey  keyRef `json:",omitzero"`
-	Until       time.Time
-	begunAt     time.Time // by the cluster's clock, like ExpiresAt
-	ExpiresAt   time.Time
-	Generations string // see digestGenerations
-	Channel     string // of the last code that was sent to a phone
-	SentTo      string `json:",omitzero"` // the id of that phone, only for the button that sends again
+	EndsRecovery bool   `json:",omitzero"` // a recovery is running, and the proof will cancel it
+	Why          string // the id of a text that tells the person what their passkey signs
+	Attempt      client.Attempt
+	Key          *wire.PasskeyGet // nil: no passkey is offered
+	Tenant       string           // as the node has named it; only a portal of release 1.11 reads it
+	Astray       bool             // there are passkeys, but the policy doesn't list the portal's origin
+	OwnDevice    string           `json:",omitzero"` // the app in this browser, if it can allow the sign-in
+	SignInNonce  string           `json:",omitzero"` // for that app, in base64
+	SignIn       string
+	SessionKey   keyRef `json:",omitzero"`
+	Until        time.Time
+	begunAt      time.Time // by the cluster's clock, like ExpiresAt
+	ExpiresAt    time.Time
+	Generations  string // see digestGenerations
+	Channel      string // of the last code that was sent to a phone
+	SentTo       string `json:",omitzero"` // the id of that phone, only for the button that sends again
 	offeredMethods
 }
 
@@ -71,8 +74,10 @@ var (
 func (p *secondFactor) addStepRoutes() {
 	addRedrawer(p.site, "step", p.redrawStep)
 	addRedrawer(p.site, "device-step", p.redrawDeviceStep)
+	addRedrawer(p.site, "recovery-question", p.drawRecoveryQuestion)
 	p.handleForm("/step/back", p.admission.leaveRefusedStep)
 	p.handleForm(provedStepPath, p.handleProvedStepForm)
+	p.handleForm(recoveryQuestionPath, p.handleRecoveryAnswer)
 	p.handleForm("/step/device", p.handleDeviceForm)
 	p.handleAnyonesForm("/step/state", p.awaitDenial)
 	for path, next := range map[string]func(http.ResponseWriter, *http.Request, step){
@@ -145,6 +150,10 @@ func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s st
 		if a, ok = p.admission.recheck(w, r, s.stepRequest, &by); !ok {
 			return
 		}
+	}
+
+	if s.EndsRecovery && a != nil && a.Recovery == nil { // an application's user has read it on the step's page
+		p.storeFlash(w, r, errorFlash("recovery.stopped-by-sign-in").followedBy("note.recovery-stopped.body"))
 	}
 
 	mayTrustBrowser := by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID

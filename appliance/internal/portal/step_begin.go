@@ -86,6 +86,15 @@ func (p *secondFactor) chooseSignIn(
 	}
 	device := p.findOwnDevice(r, a, policy.Offers)
 	canDeviceSign := device != nil && policy.Offers.TrustedBrowsers && q.BrowserToken.IsZero()
+
+	if recovery := findRunningRecovery(a); recovery != nil && (canDeviceSign || !q.BrowserToken.IsZero()) {
+		if s.KeptRecovery != recovery.ID {
+			p.askAboutRecovery(w, r, *s, *recovery)
+			return q, false
+		}
+		q.KeepRecovery = recovery.ID
+	}
+
 	if !canDeviceSign {
 		return q, true
 	}
@@ -136,6 +145,7 @@ func (p *secondFactor) showFirstPage(
 	w http.ResponseWriter, r *http.Request, s step, a *wire.Account, in *wire.SignIn, offers wire.Offers,
 ) {
 	s.SignIn, s.offeredMethods = in.ID, s.offerMethods(a, in)
+	s.EndsRecovery = a.Recovery != nil
 	if s.DeviceCodes {
 		s.DeviceTitles = listDeviceTitles(a, s.Login, p.languageOf(r))
 	}

@@ -51,7 +51,7 @@ func (p *secondFactor) drawStep(w http.ResponseWriter, r *http.Request, page ste
 
 	p.renderPage(w, r, view{
 		Page: "step", Title: page.FindHeading(page.Way), Status: v.Status, Said: v.Said, Data: page, State: page,
-		Back: s.Back, OffersVeto: !s.Change, OffersAccount: t.offersDetour,
+		Back: s.Back, OffersVeto: !s.Change, OffersAccount: t.offersDetour, EndsRecovery: s.EndsRecovery,
 		Flow: p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
 	})
 }

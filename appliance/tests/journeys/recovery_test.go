@@ -70,7 +70,8 @@ func TestRecoveryIsStoppedByADeviceOrByItsOwner(t *testing.T) {
 	_, late := s.FinishRecovery(link, rig.Password)
 	s.RequireProblem(late, "recovery-over")
 	thief.StartRecovery("ann", rig.Password).RequireName("recovery")
-	s.NewBrowser().StartRecovery("ann", rig.Password).Submit("/recovery/withdraw", nil).RequireText("The recovery is stopped")
+	s.NewBrowser().StartRecovery("ann", rig.Password).Submit("/recovery/withdraw", nil).
+		RequireText("You have stopped the recovery")
 	if running := s.ReadAccount("ann").Recovery; running != nil {
 		t.Errorf("the recovery is %+v", running)
 	}

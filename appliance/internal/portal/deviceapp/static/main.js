@@ -9,7 +9,7 @@ import { isInstalled, mustInstallFirst } from "./platform.js";
 import { showAlreadySetUp, showLockNeeded, showNotTrusted } from "./screens/barred.js";
 import { showHome } from "./screens/home.js";
 import { showInstallSteps, showWayToInstalledApp } from "./screens/install.js";
-import { showNewPassword } from "./screens/new-password.js";
+import { findEndOfWait, showNewPassword } from "./screens/new-password.js";
 import { showOfflineCode } from "./screens/offline-code.js";
 import { showRecover } from "./screens/recover.js";
 import { updateRequestDialog } from "./screens/request.js";
@@ -33,8 +33,18 @@ const screensWithDevice = new Map([
 /** The screens of an app that isn't set up. @type {Map<string, () => unknown>} */
 const screensWithoutDevice = new Map([["recover", showRecover]]);
 
-/** The one of screensWithDevice that is shown. A change of the inbox leaves it alone. @type {(() => unknown) | undefined} */
+/** The one of screensWithDevice that is shown. Most changes of the inbox leave it alone. @type {(() => unknown) | undefined} */
 let lastingScreen;
+/** What describeInboxFor has said when that screen was drawn. */
+let lastingFacts = "";
+
+/** Returns what a screen shows of the inbox, so that it is drawn again when that changes. @param {unknown} screen */
+function describeInboxFor(screen) {
+  const recovery = getInbox()?.recovery;
+  if (screen === showThisDevice) return JSON.stringify([recovery]);
+  if (screen === showNewPassword) return JSON.stringify([recovery?.id, findEndOfWait()]);
+  return "";
+}
 
 function showScreenWithoutDevice() {
   const link = parseSetupLink(location.href);
@@ -48,8 +58,11 @@ function showScreenWithDevice() {
   const needsLock = settings.require_lock && !getDevice().lock;
   const isUsable = state === "active" && !needsLock;
   const chosen = isUsable ? screensWithDevice.get(getScreenName()) : undefined;
-  if (chosen && chosen === lastingScreen) return;
+  const facts = describeInboxFor(chosen);
+  if (chosen && chosen === lastingScreen && facts === lastingFacts) return;
+
   lastingScreen = chosen;
+  lastingFacts = facts;
   if (state !== "active") return showNotTrusted(state);
   if (needsLock) return showLockNeeded();
   if (parseSetupLink(location.href)) return showAlreadySetUp();

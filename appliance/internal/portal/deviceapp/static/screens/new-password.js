@@ -39,10 +39,16 @@ function createPasswordInput(id) {
   return create("input", { id, type: "password", autocomplete: "new-password", maxlength: "256", required: true });
 }
 
+/** Returns from when the device can set a password, if it is too new for that now. @returns {string | undefined} */
+export function findEndOfWait() {
+  const from = getInbox()?.password_reset_from;
+  return from && Date.parse(from) > getTimeMS() ? from : undefined;
+}
+
 /** Takes the place of the form on a device that is too new. */
 function createWaitNotice() {
-  const from = getInbox()?.password_reset_from;
-  if (!from || Date.parse(from) <= getTimeMS()) return undefined;
+  const from = findEndOfWait();
+  if (!from) return undefined;
   return create("p", { id: "reset-waits", class: "card" }, text("problem.reset-waits", { time: formatDayAndTime(from) }));
 }
 
@@ -74,6 +80,7 @@ export function showNewPassword() {
       create("input", { autocomplete: "username", value: login, hidden: true }), // for password managers
       createRows(createPasswordRow(text("password.new"), password), createPasswordRow(text("password.again"), again)),
       createNote(text("password.note", { login })),
+      Boolean(getInbox()?.recovery) && create("p", { id: "ends-recovery", class: "card" }, text("password.ends-recovery")),
       createActions(create("button", { id: "set-password", type: "submit", class: "main" }, text("password.button"))),
     ),
     waitNotice && createChangePasswordLink(),

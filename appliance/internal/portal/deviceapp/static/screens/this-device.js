@@ -10,6 +10,7 @@ import { postSigned } from "../portal.js";
 import { isProblem } from "../problem.js";
 import { askToConfirm, fillDialog, openDialog, showScreen } from "../stage.js";
 import { text } from "../texts.js";
+import { createRecoveryCard } from "./recovery-warning.js";
 import { createNameInput, explainMissingLock, getLockNames } from "./setup.js";
 
 export function showThisDevice() {
@@ -18,6 +19,7 @@ export function showThisDevice() {
   showScreen(
     "device",
     createTitleBar(text("device.title")),
+    createRecoveryCard(),
     createRows(
       createRow({ id: "account", label: text("device.account"), value: device.login }),
       createRow({ id: "rename", label: text("device.name"), value: device.title ?? device.name, action: askForName }),
