@@ -48,6 +48,7 @@ type step struct {
 
 	// beginStep sets these.
 	EndsRecovery bool   `json:",omitzero"` // a recovery is running, and the proof will cancel it
+	SkipsTrust   bool   `json:",omitzero"` // the browser is trusted, but that doesn't count for this sign-in
 	Why          string // the id of a text that tells the person what their passkey signs
 	Attempt      client.Attempt
 	Key          *wire.PasskeyGet // nil: no passkey is offered

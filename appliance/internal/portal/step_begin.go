@@ -146,6 +146,7 @@ func (p *secondFactor) showFirstPage(
 ) {
 	s.SignIn, s.offeredMethods = in.ID, s.offerMethods(a, in)
 	s.EndsRecovery = a.Recovery != nil
+	s.SkipsTrust = !s.Change && s.Service != "" && p.trustedBrowsers.isTrustedBy(r, s.Account, a)
 	if s.DeviceCodes {
 		s.DeviceTitles = listDeviceTitles(a, s.Login, p.languageOf(r))
 	}

@@ -38,6 +38,12 @@ func (p *trustedBrowsers) readTrust(r *http.Request, account string) (t browserT
 	return t
 }
 
+// isTrustedBy reports whether an account lists this browser as trusted. name is what the step calls the account.
+func (p *trustedBrowsers) isTrustedBy(r *http.Request, name string, a *wire.Account) bool {
+	k := findCredential(a, p.readTrust(r, name).Credential)
+	return k != nil && k.State == wire.StateActive
+}
+
 // setTrustCookie stores a trust with the token that the cluster has issued, if it has.
 func (p *trustedBrowsers) setTrustCookie(w http.ResponseWriter, account string, t browserTrust, issued *wire.Issued) {
 	if issued != nil && !issued.BrowserToken.IsZero() {

@@ -51,6 +51,7 @@ const clientTable = `[[oidc.clients]]
 id = "` + applicationID + `"
 name = "Wiki"
 ask_password = true
+trusted_browsers = true
 secret_file = "wiki.secret"
 redirect_uris = ["%s/callback"]
 `

@@ -40,10 +40,10 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 	const days, rules = "browser_days = 14", "[[rules]]\nname = 'a'\n[[rules]]\nname = 'b'\n"
 	for _, c := range [][3]string{
 		{"tenant =", "tennant =", `line 2: "tennant": no such key; did you mean tenant?`},
-		{"[helpdesk]", "[help_desk]", `line 60: "help_desk": no such key; did you mean helpdesk?`},
+		{"[helpdesk]", "[help_desk]", `line 62: "help_desk": no such key; did you mean helpdesk?`},
 		{"base_dn", "basedn", `line 20: ldap: "basedn": no such key; did you mean base_dn?`},
 		{`servers = ["root@p1`, `server = ["root@p1`, `line 29: portal: "server": no such key; did you mean servers?`},
-		{`id = "git"`, `idd = "git"`, `line 42: portal: oidc: clients, number 2: "idd": no such key; did you mean id?`},
+		{`id = "git"`, `idd = "git"`, `line 43: portal: oidc: clients, number 2: "idd": no such key; did you mean id?`},
 		{
 			`otto = { account`, `otto = { acount`,
 			`line 12: officers: otto: "acount": no such key; did you mean account?`,
@@ -60,8 +60,8 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 		},
 		{"[portal.push]", "logo_file = 'missing.svg'", "line 33: portal: logo_file: "},
 		{"[portal.push]", "[ldap]", "line 33: "},
-		{"app-git.secret", "hunter2", "line 44: portal: oidc: clients, number 2: secret_file: must name a file"},
-		{"app-git.secret", "../hunter2.secret", "line 44: "},
+		{"app-git.secret", "hunter2", "line 45: portal: oidc: clients, number 2: secret_file: must name a file"},
+		{"app-git.secret", "../hunter2.secret", "line 45: "},
 		{"app-git.secret", "portal.secret", "portal.secret is also the file of portal: oidc: clients, number 2"},
 		{"root@p2", "admin@p1", "line 29: portal: servers: has p1.acme.example twice"},
 		{"root@p2", "-oProxyCommand=p2", "line 29: portal: servers: number 2 must be"},
@@ -81,7 +81,7 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 		},
 		{
 			"cn=Desk,ou=groups,dc=acme,dc=example", "Desk",
-			`line 64: helpdesk: staff_group: "Desk" must be a name of [groups]`,
+			`line 66: helpdesk: staff_group: "Desk" must be a name of [groups]`,
 		},
 		{"[policy]", "", "line 7: browser_days: belongs in the table [policy]"},
 		{
