@@ -384,7 +384,7 @@ func oidcMethods(rp relyingParty) {
 		rig.Eventually(rp, func(context.Context) error { // until the phone may get another code
 			form := maps.Clone(v.hidden)
 			form.Set("channel", channel)
-			if page := v.read(v.web.PostForm(rp.two.URL+"/step/send", form)); !strings.Contains(page, "on its way") {
+			if page := v.read(v.web.PostForm(rp.two.URL+"/step/send", form)); !strings.Contains(page, "requested a code") {
 				return errors.New(page)
 			}
 			return nil
@@ -402,7 +402,7 @@ func oidcMethods(rp relyingParty) {
 	dee.Phone("+41445550164")
 	v.open(rp.one, rp.entra(hintFor("dee")), promptPage)
 	rig.Eventually(rp, func(context.Context) error {
-		if page := v.read(v.web.PostForm(rp.two.URL+"/step/send", v.hidden)); !strings.Contains(page, "on its way") {
+		if page := v.read(v.web.PostForm(rp.two.URL+"/step/send", v.hidden)); !strings.Contains(page, "requested a code") {
 			return errors.New(page)
 		}
 		return nil

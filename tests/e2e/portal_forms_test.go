@@ -94,7 +94,7 @@ func TestPortalFormsWorkOnceAndInOneBrowser(t *testing.T) {
 		page := f.read(f.web.PostForm(two.URL+"/step/send", url.Values{
 			"csrf": f.hidden["csrf"], "flow": f.hidden["flow"], "phone": f.hidden["phone"], "channel": {wire.ChannelVoice},
 		}))
-		if !strings.Contains(page, "on its way") {
+		if !strings.Contains(page, "requested a code") {
 			return errors.New(page)
 		}
 		return nil

@@ -207,7 +207,7 @@ func (m *mixedPortals) signInWithSecondSMS(t *testing.T) {
 	for range 2 {
 		rig.Eventually(t, func(context.Context) error { // until the pause between two codes is over
 			b.submitRefusableForm("/step/send", url.Values{"channel": {"text"}})
-			if !strings.Contains(b.page, "on its way") {
+			if !strings.Contains(b.page, "requested a code") && !strings.Contains(b.page, "on its way") { // as 1.11 says
 				return errors.New(b.page)
 			}
 			return nil

@@ -117,7 +117,7 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 		ProtectionStage:   p.protection.findProtectionStage(r, a, policy.Offers),
 		CanUndoProtection: policy.Offers.UndoProtection,
 	}
-	if hasUndismissedWarning(a) {
+	if p.needsReviewOfFactors(r, a) {
 		page.NewFactors = listNewFactors(page.Credentials, time.Now())
 	}
 	if refused := p.phoneNumbers.takeRefusedNumber(w, r); offers.Phones {

@@ -29,6 +29,7 @@ func (p *myAccount) addSessionRoutes() {
 	}))
 	p.mux.HandleFunc("GET /sign-ins", p.sessions.requireSession(p.showHistory))
 	p.handleForm("/end-session", p.sessions.requireSession(p.handleEndSessionForm))
+	p.handleForm("/reviewed", p.sessions.requireSession(p.handleReviewForm))
 	p.handleForm("/stop-recovery", p.sessions.requireSession(p.handleStopRecoveryForm))
 	p.handleAnyonesForm("/sign-out", p.logout.handleSignOutForm)
 }

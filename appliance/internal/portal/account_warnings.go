@@ -1,6 +1,9 @@
 package portal
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -36,13 +39,37 @@ func findOpenWarnings(a *wire.Account) *openWarnings {
 	return open
 }
 
-// hasUndismissedWarning reports whether the account has a recent warning that its owner hasn't dismissed. One that a
+// findUndismissedWarning returns the time of the newest warning that the owner hasn't dismissed, or zero. One that a
 // password change has followed counts, because that change removes no factor.
-func hasUndismissedWarning(a *wire.Account) bool {
+func findUndismissedWarning(a *wire.Account) time.Time {
 	for _, warning := range a.Warnings {
 		if !warning.Dismissed {
-			return true
+			return warning.At
 		}
 	}
-	return false
+	return time.Time{}
+}
+
+// reviewCookieName names the cookie with the time of the warning after which an account's user has reviewed their
+// factors. The answer stays in their browser, so that an intruder can't give it for them.
+func reviewCookieName(account string) string {
+	return fmt.Sprintf("reviewed-%.6x", sha256.Sum256([]byte(account)))
+}
+
+// needsReviewOfFactors reports whether there was a warning, and the user hasn't said since that all new factors are theirs.
+func (p *myAccount) needsReviewOfFactors(r *http.Request, a *wire.Account) bool {
+	var reviewed time.Time
+	if name := reviewCookieName(a.Account); !p.unseal(name, p.readCookie(r, name), &reviewed) {
+		reviewed = time.Time{}
+	}
+	return findUndismissedWarning(a).After(reviewed)
+}
+
+// handleReviewForm answers "They are all mine". That waits until no warning is open, because an intruder who knows the
+// password could still add a factor.
+func (p *myAccount) handleReviewForm(w http.ResponseWriter, r *http.Request, _ session, a *wire.Account) {
+	if name := reviewCookieName(a.Account); findOpenWarnings(a) == nil {
+		p.setCookie(w, name, p.seal(name, time.Now().Add(newFactorPeriod), findUndismissedWarning(a)), newFactorPeriod)
+	}
+	p.redirectHome(w, r, flash{})
 }

@@ -284,6 +284,8 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 		return
 	}
 	switch k := findCredential(a, e.Credential); {
+	case !a.SuspendedAt.IsZero():
+		p.showMessage(w, r, http.StatusForbidden, accountSuspendedPage)
 	case k == nil:
 		p.showQRCodeOver(w, r, e, a)
 	case !k.Unused: // otherwise, this form would sign in without a password

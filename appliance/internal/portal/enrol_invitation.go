@@ -174,7 +174,7 @@ func (p *enrolmentFlow) saveNextPasskey(w http.ResponseWriter, r *http.Request, 
 		p.showCallError(w, r, "reading an account", err)
 		return
 	} else if !c.Record.isValidFor(a) {
-		p.showMessage(w, r, http.StatusBadRequest, creationOverPage)
+		p.showMessage(w, r, http.StatusBadRequest, c.explainExpiry())
 		return
 	}
 	if _, ok := p.people.requireOwner(w, r, c.Account, personRef{}); !ok {

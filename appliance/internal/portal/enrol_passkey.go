@@ -79,7 +79,7 @@ func (p *enrolmentFlow) showPasskeyCreation(w http.ResponseWriter, r *http.Reque
 func (p *enrolmentFlow) redrawPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, v view) {
 	switch a, err := p.Cluster.GetAccount(r.Context(), c.Account); {
 	case time.Now().After(c.Until):
-		p.showMessage(w, r, http.StatusBadRequest, creationOverPage)
+		p.showMessage(w, r, http.StatusBadRequest, c.explainExpiry())
 	case err != nil || !findLastAddition(a, wire.KindPasskey).After(c.LastAddition):
 		p.showPasskeyCreation(w, r, c, v.Said)
 	case c.Link != "" && c.leadsToBackupCodes(a):
@@ -87,6 +87,14 @@ func (p *enrolmentFlow) redrawPasskeyCreation(w http.ResponseWriter, r *http.Req
 	default:
 		p.keptPages.leaveFinishedPage(w, r, passkeyIsSetUpPage)
 	}
+}
+
+// explainExpiry returns the page for a creation that can't go on. After an invitation's app, that invitation is used.
+func (c passkeyCreation) explainExpiry() messagePage {
+	if c.StepUp != "" {
+		return notePage("note.passkey-later")
+	}
+	return creationOverPage
 }
 
 func (c passkeyCreation) leadsToBackupCodes(a *wire.Account) bool {
@@ -100,10 +108,15 @@ func (p *enrolmentFlow) showUntriedPasskey(w http.ResponseWriter, r *http.Reques
 
 func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
 	var c passkeyCreation
-	if !p.unseal(p.bindToBrowser(w, r, "creation"), r.PostForm.Get("flow"), &c) {
+	if !p.guard.UnsealAt(time.Time{}, p.bindToBrowser(w, r, "creation"), r.PostForm.Get("flow"), &c) {
 		p.showMessage(w, r, http.StatusBadRequest, creationOverPage)
 		return
 	}
+	if time.Now().After(c.Until) {
+		p.showMessage(w, r, http.StatusBadRequest, c.explainExpiry())
+		return
+	}
+
 	response, said := readPasskeyResponse(r)
 	if c.Name = strings.TrimSpace(r.PostForm.Get("name")); len(c.Name) > 128 {
 		c.Name, said = "", errorFlash("passkey.name-too-long").at("name")

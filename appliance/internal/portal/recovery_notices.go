@@ -91,7 +91,7 @@ func (p *notices) mailOwner(ctx context.Context, n wire.Notice, key string) erro
 	owner, a, err := p.findAddressee(ctx, n.Data.Account)
 	login := cmp.Or(owner.Login, n.Data.Account)
 	if err == nil {
-		to := letters.Addressee{Login: login, Name: owner.DisplayName, Language: owner.Language}
+		to := letters.Addressee{Login: login, Language: owner.Language}
 		if findMailOfNotice(n) == enrolmentMail {
 			to.Outlook = p.rules.readOutlookAfterEnrolment(ctx, n.Data.Account)
 		}

@@ -199,9 +199,9 @@ func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s
 		}
 		p.showStep(w, r, s, said, status)
 	case s.Channel != "" && r.URL.Path == "/step/send":
-		p.showStep(w, r, s, explainCodeRefusal(answer, waySent).followedBy("code.last-may-work"), http.StatusBadRequest)
+		p.showStep(w, r, s, s.explainCodeRefusal(answer, waySent).followedBy("code.last-may-work"), http.StatusBadRequest)
 	default:
-		p.showStep(w, r, s, explainCodeRefusal(answer, findWayOfForm(r)), http.StatusBadRequest)
+		p.showStep(w, r, s, s.explainCodeRefusal(answer, findWayOfForm(r)), http.StatusBadRequest)
 	}
 }
 

@@ -64,7 +64,7 @@ func (p *secondFactor) redrawStep(w http.ResponseWriter, r *http.Request, page s
 		p.drawStep(w, r, page, v)
 	case state != wire.SignInFinished:
 		p.showEndedStep(w, r, page.step)
-	case v.Said.Bad && (!page.Coding || v.Status >= http.StatusInternalServerError): // the portal may have refused a proof that the cluster has accepted
+	case v.Status >= http.StatusInternalServerError: // the portal may have refused a proof that the cluster has accepted
 		p.drawStep(w, r, page, v)
 	default:
 		p.leaveFinishedStep(w, r, page.step)

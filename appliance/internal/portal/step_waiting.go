@@ -63,6 +63,11 @@ func (p *secondFactor) readSignInState(r *http.Request, awaited awaitedSignIn) s
 
 // showEndedStep says why a step's sign-in is over.
 func (p *secondFactor) showEndedStep(w http.ResponseWriter, r *http.Request, s step) {
+	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && !a.SuspendedAt.IsZero() {
+		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, accountSuspendedPage)
+		return
+	}
+
 	switch p.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
 	case wire.SignInDenied:
 		p.admission.refuse(w, r, s.stepRequest, http.StatusBadRequest, signInDeniedPage)

@@ -140,7 +140,7 @@ func (page stepPage) IsLastSending(s sending) bool {
 }
 
 // explainCodeRefusal says why a way's code wasn't accepted, and what to do.
-func explainCodeRefusal(a *wire.Answer, way string) flash {
+func (o offeredMethods) explainCodeRefusal(a *wire.Answer, way string) flash {
 	isWrong := a.Outcome == wire.Wrong || a.Outcome == wire.Spent || a.Outcome == wire.Expired
 	isBlocked := a.Outcome == wire.Locked || a.Outcome == wire.Limit
 
@@ -151,7 +151,7 @@ func explainCodeRefusal(a *wire.Answer, way string) flash {
 		return errorFlash("code.wrong-backup")
 	case isWrong:
 		return errorFlash("code.wrong-or-used")
-	case isBlocked && way != wayBackup:
+	case isBlocked && way != wayBackup && !o.NoBackup:
 		return explainRefusal(a).followedBy("code.backup-works")
 	}
 	return explainRefusal(a)

@@ -191,7 +191,7 @@ func (w *walk) enrolBornProtected() {
 	const number = "+41445550188"
 	w.laptop.Fill("#number", number)
 	code := w.site.ReceiveCode(number, func() { w.laptop.Click("[value=text]") })
-	w.laptop.See("born-code", "on its way")
+	w.laptop.See("born-code", "requested a code")
 	w.laptop.Fill("#code", code)
 	w.laptop.Click("#enter")
 	w.laptop.See("born-done", "Lockout protection is on")

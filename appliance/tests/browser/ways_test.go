@@ -60,7 +60,7 @@ func walkWays(c *chromium.Browser, config site.Config) {
 	seeError(w, "way-sent", "Check the newest message")
 
 	code := s.ReceiveCode(site.AnnsNumber, func() { w.Click("#send-again") })
-	w.See("way-sent-again", "on its way")
+	w.See("way-sent-again", "requested a code")
 	w.Fill("#code", code)
 	w.Click("#enter")
 	w.See("way-account", "Signed in as")

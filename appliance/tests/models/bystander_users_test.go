@@ -210,7 +210,7 @@ func (h *bystanderHistory) signInAtPortal(u *user) error {
 }
 
 func requestSMS(step *site.Page) *site.Page {
-	return step.Submit("/step/send", site.Fields{"channel": wire.ChannelText}).RequireText("on its way")
+	return step.Submit("/step/send", site.Fields{"channel": wire.ChannelText}).RequireText("requested a code")
 }
 
 func (h *bystanderHistory) awaitSMSCode() (code string) {

@@ -149,7 +149,7 @@ func answerWithText(h *history, c *credential, p *site.Page) *site.Page {
 	}
 	h.oracle.countText()
 	asked := h.site.Clock.Now()
-	if p = p.Submit("/step/send", request); !p.Shows("on its way") {
+	if p = p.Submit("/step/send", request); !p.Shows("requested a code") {
 		return p
 	}
 	return p.PostCode(h.site.AwaitCode(c.phoneNumber, asked))

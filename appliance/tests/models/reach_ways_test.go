@@ -158,7 +158,7 @@ func (h *reachHistory) giveSecondFactor(p *site.Page, k *holding) *site.Page {
 		return p.UsePasskey(k.passkey)
 	case k.phone != "" && p.HasForm("/step/send", byText):
 		h.textCount++
-		return p.PostCode(h.site.ReceiveCode(k.phone, func() { p.Submit("/step/send", byText).RequireText("on its way") }))
+		return p.PostCode(h.site.ReceiveCode(k.phone, func() { p.Submit("/step/send", byText).RequireText("requested a code") }))
 	case k.app != nil, k.backupCodes != nil:
 		return p.PostCode(h.readCode(k, time.Time{}))
 	}

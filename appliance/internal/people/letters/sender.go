@@ -66,14 +66,23 @@ func (s Sender) ChooseLanguage(preferenceLists ...string) texts.Language {
 // Addressee is the person whom a mail is about.
 type Addressee struct {
 	Login    string
-	Name     string // for the greeting; may be empty
+	Name     string // for the greeting of an invitation; may be empty
 	Language string // as the directory has it; empty: the default
 
 	Outlook access.Outlook // for an invitation, and the mail after an enrolment
 }
 
 // ComposeMail frames the paragraphs of a mail. It quotes the login, so that it can't pass for more of our text.
+//
+// It greets nobody by name. Where users edit their own names, a password would be enough to put a sentence above each
+// warning.
 func (s Sender) ComposeMail(to Addressee, subjectID string, paragraphs ...string) mail.Message {
+	to.Name = ""
+	return s.composePersonalMail(to, subjectID, paragraphs...)
+}
+
+// composePersonalMail is ComposeMail with a name in the greeting. It is for mails that warn of nothing.
+func (s Sender) composePersonalMail(to Addressee, subjectID string, paragraphs ...string) mail.Message {
 	l := s.ChooseLanguage(to.Language)
 	opening := []string{greet(to, l), l.Text("mail.about", "name", strconv.Quote(to.Login))}
 	return mail.Message{
@@ -84,7 +93,6 @@ func (s Sender) ComposeMail(to Addressee, subjectID string, paragraphs ...string
 
 // greet leaves out a name that could become a link: some directories let users choose their own.
 func greet(to Addressee, l texts.Language) string {
-	// Where users edit their own names, a password would be enough to put a sentence above each warning.
 	mayBeSentence := len(strings.Fields(to.Name)) > maxGreetedWords || strings.ContainsAny(to.Name, ",:;!?")
 	if to.Name == to.Login || mayBeSentence || naming.QuoteForMail(to.Name) == "" {
 		return l.Text("mail.greeting.no-name")
@@ -96,7 +104,7 @@ const maxGreetedWords = 3
 
 // InvitationMail is the mail with an invitation's link, without a recipient. That of a reset has no known expiry.
 func (s Sender) InvitationMail(link Link, to Addressee, expires time.Time) mail.Message {
-	m := s.ComposeMail(to, "mail.invitation.subject", s.describeInvitation(link, to, expires)...)
+	m := s.composePersonalMail(to, "mail.invitation.subject", s.describeInvitation(link, to, expires)...)
 	m.Key, m.Bulk = link.Invitation(s.URL), true
 	return m
 }
@@ -104,7 +112,7 @@ func (s Sender) InvitationMail(link Link, to Addressee, expires time.Time) mail.
 // ReminderMail is InvitationMail for somebody who has had one, whose link no longer works.
 func (s Sender) ReminderMail(link Link, to Addressee, expires time.Time) mail.Message {
 	reminder := s.ChooseLanguage(to.Language).Text("mail.reminder.body")
-	m := s.ComposeMail(to, "mail.reminder.subject", append([]string{reminder}, s.describeInvitation(link, to, expires)...)...)
+	m := s.composePersonalMail(to, "mail.reminder.subject", append([]string{reminder}, s.describeInvitation(link, to, expires)...)...)
 	m.Key, m.Bulk = link.Invitation(s.URL), true
 	return m
 }

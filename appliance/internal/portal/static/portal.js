@@ -153,6 +153,23 @@
     });
   }
 
+  /** Gives a long text back if the portal has refused it. It stays in this tab, and only until the next page. */
+  const keepTypos = () => {
+    const name = "strongroom-typed";
+    const field = document.querySelector("[data-keeps-typo]");
+    const typed = sessionStorage.getItem(name);
+    sessionStorage.removeItem(name);
+    if (!(field instanceof HTMLInputElement)) return;
+
+    if (typed && field.hasAttribute("aria-invalid")) field.value = typed;
+    field.form?.addEventListener("submit", () => sessionStorage.setItem(name, field.value));
+  };
+  try {
+    keepTypos();
+  } catch {
+    // The browser allows no storage.
+  }
+
   /** Focuses the field of an error, or else the error, and brings both into view even at a high zoom. */
   const focusError = () => {
     const error = document.querySelector("#said.bad");

@@ -112,7 +112,7 @@ func (s *Site) AddInvitedPasskey(account string) *passkeytest.Key {
 func (b *Browser) AddPhone(number string) {
 	b.Site.T.Helper()
 	code := b.Site.ReceiveCode(number, func() {
-		b.ChangeAccount(Fields{"do": "add-phone", "number": number, "channel": wire.ChannelText}).RequireText("on its way")
+		b.ChangeAccount(Fields{"do": "add-phone", "number": number, "channel": wire.ChannelText}).RequireText("requested a code")
 	})
 	b.ChangeAccount(Fields{"do": "confirm", "code": code}).RequireText("The number is confirmed")
 }

@@ -28,6 +28,7 @@ import { readValue, updateValue, writeValue } from "./storage.js";
  * @property {string[]} [outlook] What to type at the gateways, until the person has read it.
  * @property {boolean} [wantsNotifications] Absent until the person has chosen.
  * @property {boolean} [hasUnsavedCodes] Backup codes were shown, and the person hasn't said that they have them.
+ * @property {boolean} [wasRemoved] The last inbox has said so, which still holds without a network.
  *
  * @typedef {Identity & KeyStore & Details} Device
  * @typedef {"signed-out" | "removed" | "lost" | "erased"} Ending Why the app has erased its key.

@@ -1,6 +1,6 @@
 // Starts the app, and chooses its screen.
 
-import { eraseDevice, getDevice, hasDevice, loadDevice } from "./device.js";
+import { eraseDevice, getDevice, hasDevice, loadDevice, updateDevice } from "./device.js";
 import { createHero } from "./elements.js";
 import { followInbox, getInbox, getRequests } from "./inbox.js";
 import { getScreenName, restartApp } from "./navigation.js";
@@ -54,7 +54,7 @@ function showScreenWithoutDevice() {
 }
 
 function showScreenWithDevice() {
-  const state = getInbox()?.state ?? "active";
+  const state = getInbox()?.state ?? (getDevice().wasRemoved ? "removed" : "active");
   const needsLock = settings.require_lock && !getDevice().lock;
   const isUsable = state === "active" && !needsLock;
   const chosen = isUsable ? screensWithDevice.get(getScreenName()) : undefined;
@@ -82,6 +82,10 @@ async function handleInboxChange() {
     return;
   }
   if (!hasDevice()) return;
+
+  const wasRemoved = state === "removed";
+  if (state && wasRemoved !== Boolean(getDevice().wasRemoved)) await updateDevice({ wasRemoved }).catch(() => {});
+  if (!hasDevice()) return; // another window has erased it
   showCurrentScreen();
   updateRequestDialog();
   if (getInbox() && getRequests().length === 0) void closeNotifications();

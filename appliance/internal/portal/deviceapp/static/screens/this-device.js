@@ -82,7 +82,10 @@ function askForName() {
 }
 
 function askToSignOut() {
-  const body = text(getInbox()?.is_only_factor ? "sign-out.only-factor" : "sign-out.body");
+  let body = text("sign-out.body");
+  if (getDevice().hasUnsavedCodes) body = text("sign-out.unsaved-codes");
+  if (getInbox()?.is_only_factor) body = text("sign-out.only-factor");
+
   askToConfirm({ name: "sign-out", title: text("sign-out.title"), body, label: text("sign-out.confirm") }, signOut);
 }
 
