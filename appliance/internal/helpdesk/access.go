@@ -3,6 +3,7 @@ package helpdesk
 import (
 	"cmp"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -17,6 +18,8 @@ type accessPage struct {
 	Applications []string // to choose from
 	Address      string
 	Explanation  *access.Explanation
+	// IsUnnamed is true if the answer depends on the application, and no rule has the name that was typed.
+	IsUnnamed bool
 }
 
 func (d *Desk) showAccess(v visit) error {
@@ -31,7 +34,9 @@ func (d *Desk) showAccess(v visit) error {
 		return err
 	}
 	page := accessPage{subject: s, Applications: listNamedApplications(list), Address: strings.TrimSpace(query.Get("address"))}
-	name := cmp.Or(strings.TrimSpace(query.Get("application")), page.Applications[0])
+	typed := cmp.Or(strings.TrimSpace(query.Get("application")), page.Applications[0])
+	name := findApplicationID(list, typed, query.Get("rule"))
+	page.IsUnnamed = len(page.Applications) > 1 && !slices.Contains(page.Applications, name)
 	address, err := netip.ParseAddr(page.Address)
 	if err != nil && page.Address != "" || len(name) > wire.MaxAccountName {
 		return badRequest("The address must be empty, or such as 203.0.113.7. The application can have 128 bytes. Go back, and correct that.")
@@ -50,6 +55,37 @@ func (d *Desk) showAccess(v visit) error {
 		return err
 	}
 	return d.renderPage(v, view{Page: "access", Title: "Access rules", Data: page})
+}
+
+// findApplicationID returns the id by which rules know an application. Sign-ins are listed under the name that users
+// see, which can differ. refusedBy is the rule that has refused a sign-in there, or is empty.
+func findApplicationID(list *wire.AccessRules, name, refusedBy string) string {
+	ids := listNamedApplications(list)
+	if slices.Contains(ids, name) {
+		return name
+	}
+	for _, id := range ids {
+		if strings.EqualFold(strings.ReplaceAll(id, "-", " "), strings.ReplaceAll(name, "-", " ")) {
+			return id
+		}
+	}
+
+	for _, rule := range list.Rules {
+		if rule.Name == refusedBy && len(rule.Applications) == 1 {
+			return rule.Applications[0]
+		}
+	}
+	return name
+}
+
+// PathOfAccess is that of the access page. If a rule has refused the user's last attempt, it is for that application.
+func (p personPage) PathOfAccess() string {
+	query := url.Values{"account": {p.Account.Account}}
+	if last, _ := p.History.findLastAttempt(); last.Rule != "" {
+		query.Set("application", last.Application)
+		query.Set("rule", last.Rule)
+	}
+	return "/access?" + query.Encode()
 }
 
 // listNamedApplications is never empty.

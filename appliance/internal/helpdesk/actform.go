@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -33,15 +34,17 @@ type actForm struct {
 	SupportCase            wire.SupportCase
 }
 
-func (d *Desk) prepareActForm(v visit, account string) (*actForm, error) {
+// openAct returns the act of a request's path, and the account that it is for.
+func (d *Desk) openAct(v visit, account string) (act, caseFile, error) {
 	a, isKnown := findAct(actName(v.r.PathValue("act")))
 	if !isKnown {
-		return nil, d.showNoSuchPage(v)
+		return a, caseFile{}, d.showNoSuchPage(v)
 	}
 	c, err := d.openCaseFile(v.context(), "", account)
-	if err != nil {
-		return nil, err
-	}
+	return a, c, err
+}
+
+func (d *Desk) prepareActForm(v visit, a act, c caseFile) (*actForm, error) {
 	if !c.isOffered(a) {
 		return nil, refusal{http.StatusConflict, "That no longer applies to this account. Open the person's page again."}
 	}
@@ -99,7 +102,11 @@ func isMailedByDefault(name actName, a *wire.Account) bool {
 
 func (d *Desk) showActForm(v visit) error {
 	query := v.r.URL.Query()
-	form, err := d.prepareActForm(v, query.Get("account"))
+	a, c, err := d.openAct(v, query.Get("account"))
+	if err != nil {
+		return err
+	}
+	form, err := d.prepareActForm(v, a, c)
 	if err != nil {
 		return err
 	}
@@ -110,60 +117,118 @@ func (d *Desk) showActForm(v visit) error {
 	return d.renderPage(v, view{Page: "act", Title: form.Act.Title, Data: form})
 }
 
-// readChoices takes over what was chosen, so that the form can be shown again, and then checks it.
-func (f *actForm) readChoices(v visit) error {
-	sent := v.r.PostForm
+// readChoices takes over what was chosen, so that the form can be shown again.
+func (f *actForm) readChoices(sent url.Values) {
 	f.tickCredentials(func(k wire.Credential) bool { return slices.Contains(sent["credential"], k.ID) })
 	f.AsksOfficers = f.Proposes && (!f.Act.Suspends || sent.Get("ask") == "yes")
 	f.IsMailed = f.HandsOver && sent.Get("mail-to") != ""
 	f.Hours, _ = strconv.Atoi(sent.Get("hours"))
 	f.SupportCase = readSupportCase(sent)
+}
 
+// checkTicks is the only check that can hold up a suspension.
+func (f *actForm) checkTicks(sent url.Values) error {
 	switch ticked := len(f.listTicked()); {
 	case f.Act.lists != nil && ticked == 0:
 		return badRequest("Tick at least one credential.")
 	case f.Act.lists != nil && ticked != len(sent["credential"]):
 		return badRequest("Their credentials have changed meanwhile. Look at the list again.")
-	case f.AsksOfficers && len(f.listProposed()) > maxProposedAtOnce:
-		return badRequest("Officers can be asked about 32 credentials at once. Untick some, or suspend the whole account.")
-	case f.AsksOfficers && f.IsMailed && sent.Get("mail-to") != f.Address:
-		return badRequest("Their address in the directory has changed meanwhile. Check it, and choose again.")
-	case f.Act.Name == actPass && !slices.Contains(passHours, f.Hours):
-		return badRequest("Choose how long the pass works.")
-	case f.AsksOfficers:
-		return f.checkSupportCase()
 	}
 	return nil
 }
 
+// checkRequestToOfficers returns a refusal unless officers can be asked for what was chosen.
+func (f *actForm) checkRequestToOfficers(sent url.Values) error {
+	switch {
+	case !f.AsksOfficers:
+		return badRequest("Only a request to them gives a link, and records the ticket and the caller. " +
+			"If you need that, tick “Also ask the officers”, and send the form again.")
+	case len(f.listProposed()) > maxProposedAtOnce:
+		return badRequest("Officers can be asked about 32 credentials at once. Untick some, or suspend the whole account.")
+	case f.IsMailed && sent.Get("mail-to") != f.Address:
+		return badRequest("Their address in the directory has changed meanwhile. Check it, and choose again.")
+	case f.Act.Name == actPass && !slices.Contains(passHours, f.Hours):
+		return badRequest("Choose how long the pass works.")
+	}
+	return f.checkSupportCase()
+}
+
+// isDoneAlready reports whether an act only suspends, and what it would suspend is suspended, as after a double click.
+func (c caseFile) isDoneAlready(a act, credentials []string) bool {
+	isStillWorking := func(id string) bool {
+		k := findCredential(c.Account, id)
+		return k == nil || !credential.IsSuspended(*k)
+	}
+
+	switch a.Name {
+	case actSuspendAccount:
+		return isSuspendedByHand(c.Account)
+	case actSuspend:
+		return len(credentials) > 0 && !slices.ContainsFunc(credentials, isStillWorking)
+	}
+	return false
+}
+
 func (d *Desk) handleActForm(v visit) error {
-	form, err := d.prepareActForm(v, v.r.PostForm.Get("account"))
+	a, c, err := d.openAct(v, v.r.PostForm.Get("account"))
 	if err != nil {
 		return err
 	}
-	showAgain := func(problem refusal) error {
-		return d.renderPage(v, view{Page: "act", Title: form.Act.Title, Problem: problem, Data: form})
+	if c.isDoneAlready(a, v.r.PostForm["credential"]) {
+		v.redirect(c.Path())
+		return nil
 	}
-	if err = form.readChoices(v); err == nil && form.Act.Suspends {
+	form, err := d.prepareActForm(v, a, c)
+	if err != nil {
+		return err
+	}
+
+	form.readChoices(v.r.PostForm)
+	next, problem := d.carryOutAct(v, form)
+	if next == "" {
+		return d.renderPage(v, view{Page: "act", Title: a.Title, Problem: problem, Data: form})
+	}
+	v.redirect(next)
+	return nil
+}
+
+// carryOutAct suspends first, so that no mistake in the rest of the form keeps a stolen phone working. It returns the
+// path of the next page, or else a problem.
+func (d *Desk) carryOutAct(v visit, form *actForm) (next string, problem refusal) {
+	err := form.checkTicks(v.r.PostForm)
+	if err == nil && form.Act.Suspends {
 		err = d.suspend(v, form)
 	}
 	if err != nil {
-		return showAgain(d.logAndExplainError(v, err))
+		return "", warnOfFailedSuspension(v, d.logAndExplainError(v, err))
 	}
-	if !form.AsksOfficers {
-		v.redirect(form.Path())
-		return nil
+
+	hasInputForOfficers := form.IsMailed || form.SupportCase != wire.SupportCase{}
+	if !form.AsksOfficers && !hasInputForOfficers {
+		return form.Path(), refusal{}
 	}
 	p, err := d.propose(v, form)
-	if err != nil {
-		problem := d.logAndExplainError(v, err)
-		if form.Act.Suspends {
-			problem.Text = "What is ticked is suspended, but the officers weren't asked. " + problem.Text
-		}
-		return showAgain(problem)
+	if err == nil {
+		return pathOfProposal(p.ID), refusal{}
 	}
-	v.redirect(pathOfProposal(p.ID))
-	return nil
+
+	if problem = d.logAndExplainError(v, err); form.Act.Suspends {
+		problem.Text = "What is ticked is suspended, but the officers weren't asked. " + problem.Text
+	}
+	return "", problem
+}
+
+// warnOfFailedSuspension tells staff who were about to suspend something that it still works.
+func warnOfFailedSuspension(v visit, problem refusal) refusal {
+	switch a, _ := findAct(actName(v.r.PathValue("act"))); {
+	case !a.Suspends:
+	case problem.Status == http.StatusServiceUnavailable:
+		problem.Text = "Assume that nothing is suspended. " + problem.Text +
+			" If it is urgent, have an operator run “strongroom account suspend”."
+	case v.r.Method == http.MethodPost:
+		problem.Text = "Nothing was suspended. " + problem.Text
+	}
+	return problem
 }
 
 // suspend suspends the ticked credentials, or the account if the form has no list.
@@ -206,6 +271,10 @@ func (d *Desk) suspend(v visit, form *actForm) error {
 
 // propose opens the form's proposal, unless the same person has just done that, as with a double click.
 func (d *Desk) propose(v visit, form *actForm) (*wire.Proposal, error) {
+	if err := form.checkRequestToOfficers(v.r.PostForm); err != nil {
+		return nil, err
+	}
+
 	q := *form.Act.proposes
 	q.Accounts = []wire.Reset{{Account: form.Account.Account, Credentials: form.listProposed()}}
 	q.SupportCase = form.SupportCase

@@ -145,9 +145,15 @@ func (s situation) hasWorkingPass() bool {
 func diagnoseFactors(s situation) []finding {
 	a := s.Account
 	f := finding{KeepsOut: !s.hasFactor(credential.IsActive) && !s.hasWorkingPass() && a.Waiver == nil}
+	isOwnAndSuspended := func(k wire.Credential) bool {
+		return credential.IsSuspended(k) && k.Kind != wire.KindTemporaryPass
+	}
 	switch {
 	case s.hasFactor(credential.IsActive) && !slices.ContainsFunc(a.Credentials, credential.IsSuspended):
 		return nil
+	case s.hasFactor(credential.IsActive) && !slices.ContainsFunc(a.Credentials, isOwnAndSuspended):
+		f.Text, f.Advice = "Their temporary pass is suspended.", "All else works. If they still need a pass, ask for a new one."
+		f.Cures = []actName{actPass}
 	case s.hasFactor(credential.IsActive) && !s.hasFactor(credential.IsEverydayFactor):
 		f.Text = "All but their backup codes is suspended."
 		f.Advice = "With one of those, they can sign in and add a new phone. If they have none at hand, ask for a reset."
@@ -155,6 +161,9 @@ func diagnoseFactors(s situation) []finding {
 	case s.hasFactor(credential.IsActive):
 		f.Text, f.Advice = "Some of their credentials are suspended.", "They can sign in with the others, and add a new phone in their account."
 		f.Cures = []actName{actResume}
+	case a.Invitation != nil && a.Invitation.ReadyAt.After(s.Now):
+		f.Text, f.Advice = "They are waiting for their invitation.", "Have them open its link when the wait is over."
+		f.Cures = []actName{actInvite}
 	case a.Invitation != nil:
 		f.Text, f.Advice = "They haven't used their invitation yet.", "Have them open its link. If they have lost it, ask for a new one."
 		f.Cures = []actName{actInvite}

@@ -81,7 +81,7 @@ func TestDiagnosisNamesTheObstacleAndItsCure(t *testing.T) {
 		}, []string{"haven't used their invitation"}, true, []actName{actInvite}},
 		{"a reset that waits", func(s *situation) {
 			s.Account.Credentials, s.Account.Invitation = nil, &wire.Invitation{Reset: true, ReadyAt: later}
-		}, []string{"haven't used their invitation", "works only from"}, true, []actName{actInvite}},
+		}, []string{"waiting for their invitation", "works only from"}, true, []actName{actInvite}},
 		{"reported lost", func(s *situation) { s.Account.Credentials[0].State = wire.StateLost }, []string{"no second factor left"}, true, []actName{actInvite}},
 		{"a passkey is required", func(s *situation) { s.PasskeyRequired = true; addPasskey(s, false) }, []string{"Only a passkey"}, true, []actName{actInvite}},
 

@@ -10,7 +10,8 @@
 //	warnings.go              signs that someone else knows a password
 //	acts.go, actform.go      what staff can do, and ask for
 //	proposals.go, vote.go    what officers see, and sign
-//	handover.go              the link or the pass of a proposal, which only desks can compute
+//	handover.go              the link or the pass of a proposal, which only desks can compute; showing.go shows it once
+//	tickets.go               what all desks remember together
 //	outbox.go, letters.go    mail to officers and owners; mailing.go decides which desk sends it
 //	report.go                the report for the head of security
 //

@@ -7,7 +7,6 @@ import (
 	"crypto/sha3"
 	"encoding/hex"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/credential"
 	"strongroom.internal/appliance/internal/people/letters"
 )
 
@@ -108,7 +108,7 @@ type issued struct {
 	isSuspended                    bool // the account is, so the handover doesn't work yet
 }
 
-// findIssued returns nil if the proposal has no handover that works: it isn't done, or its link was used, stopped or replaced.
+// findIssued returns nil if the proposal has no handover that works: it isn't done, or it was used, suspended, stopped or replaced.
 func (d *Desk) findIssued(ctx context.Context, p *wire.Proposal, c caseFile) (*issued, error) {
 	if p.State != stateDone || c.policy.Officers == nil {
 		return nil, nil
@@ -120,7 +120,7 @@ func (d *Desk) findIssued(ctx context.Context, p *wire.Proposal, c caseFile) (*i
 	x := &issued{handover: h, owner: c.subject, proposal: p.ID, isSuspended: !c.Account.SuspendedAt.IsZero()}
 	pass := slices.IndexFunc(c.Account.Credentials, func(k wire.Credential) bool { return k.Kind == wire.KindTemporaryPass })
 	switch i := c.Account.Invitation; {
-	case h.act == actPass && pass >= 0:
+	case h.act == actPass && pass >= 0 && !credential.IsSuspended(c.Account.Credentials[pass]):
 		k := c.Account.Credentials[pass]
 		x.ApprovedAt, x.ReadyAt, x.ExpiresAt = k.AddedAt, k.ReadyAt, k.ExpiresAt
 	case i != nil && (h.act == actInvite && i.Additional || h.act == actReset && i.Reset && !i.Additional):
@@ -136,54 +136,4 @@ func (d *Desk) findIssued(ctx context.Context, p *wire.Proposal, c caseFile) (*i
 		return nil, err
 	}
 	return x, nil
-}
-
-// canBeShownTo reports whether the handover is for this member of staff to see. Only its ticket knows whether they have seen it.
-func (x *issued) canBeShownTo(staff *session) bool {
-	return x != nil && x.address == "" && x.requester == staff.Account && time.Since(x.ApprovedAt) < ticketLife
-}
-
-var errNothingToShow = refusal{http.StatusGone, "There is nothing to show. A link or a pass is shown once, to whoever has asked for it, within a " +
-	"day of the last approval. If it is lost, ask for a new one."}
-
-// showHandoverOnce spends a ticket first, so no desk shows it again.
-func (d *Desk) showHandoverOnce(v visit) error {
-	page, err := d.prepareProposalPage(v)
-	if err != nil {
-		return err
-	}
-	if !page.CanShow {
-		return errNothingToShow
-	}
-	x := page.Issued
-	answer, err := d.Keys.Verifier.Verify(v.context(), x.account, wire.Verification{Ticket: d.makeTicket("show "+x.proposal, x.ApprovedAt)})
-	if err != nil {
-		return err
-	}
-	if answer.Outcome != wire.Done {
-		return errNothingToShow
-	}
-	d.Log.Info("shown once", "to", v.staff.Login, "login", x.owner.Login(), "act", string(x.act), "proposal", x.proposal)
-	data := map[string]any{"Owner": x.owner, "Issued": x, "IsSuspended": x.isSuspended}
-	if x.act == actPass {
-		data["Codes"] = d.derivePass(x.handover)
-	} else {
-		data["Link"] = d.deriveLink(x.handover).Invitation(d.Portal.URL)
-	}
-	return d.renderPage(v, view{Page: "handover", Title: "For " + x.owner.Name(), Data: data})
-}
-
-// ticketLife is how long the cluster keeps a ticket, and so for how long a handover can be shown, and a mail is tried.
-const ticketLife = 25 * time.Hour
-
-// makeTicket names something that all desks together do once.
-func (d *Desk) makeTicket(what string, issuedAt time.Time) *wire.Ticket {
-	return &wire.Ticket{ID: d.deriveTicketID(what), IssuedAt: issuedAt, LongLived: true}
-}
-
-// deriveTicketID returns an id for a ticket or its holder, which only desks can compute.
-func (d *Desk) deriveTicketID(what string) wire.Secret {
-	id := make([]byte, 32)
-	_, _ = d.deriveStream("ticket", what).Read(id) // it never fails
-	return wire.NewSecret(hex.EncodeToString(id))
 }

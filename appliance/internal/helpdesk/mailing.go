@@ -6,22 +6,51 @@ import (
 	"fmt"
 	"time"
 
-	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 )
 
-// mailing is the mail about one proposal, either to its officers or to its owner. Desks store nothing, so two tickets
-// in the cluster coordinate them:
+// mailing is the mail about one proposal, either to its officers or to its owner. Desks store nothing, so tickets in
+// the cluster coordinate them:
 //
-//   - The record is held by all desks together, and spent once the mail server has taken everything.
+//   - Its mark is set once the mail server has taken everything, or has refused it for good.
+//   - A second mark says that there was such a refusal.
 //   - The lease lets one desk send at a time. A restarted desk still has its lease. If it stays down, another desk
 //     gets the next one.
 //
 // A mailing that was interrupted is repeated. Its mails then have the same Message-ID as before.
-type mailing struct {
-	name    string
-	account string // which has the tickets
-	due     time.Time
+type mailing mark
+
+func newOfficersMailing(p *wire.Proposal, account string) mailing {
+	return mailing{name: "officers " + p.ID, account: account, due: p.OpenedAt}
+}
+
+func (x *issued) newMailing() mailing {
+	return mailing{name: "owner " + x.proposal, account: x.account, due: x.ApprovedAt}
+}
+
+func (m mailing) markOfRefusal() mark {
+	return mark{name: "refused " + m.name, account: m.account, due: m.due}
+}
+
+// mailState is what has become of a mailing. It is empty if the cluster has forgotten that.
+type mailState string
+
+const (
+	mailWaits   mailState = "waits"
+	mailSent    mailState = "sent"
+	mailRefused mailState = "refused"
+)
+
+func (d *Desk) readMailState(ctx context.Context, m mailing) (mailState, error) {
+	finished, err := d.readMark(ctx, mark(m))
+	if finished == markUnset {
+		return mailWaits, nil
+	} else if finished == markForgotten {
+		return "", err
+	}
+
+	refused, err := d.readMark(ctx, m.markOfRefusal())
+	return map[markState]mailState{markUnset: mailSent, markSet: mailRefused}[refused], err
 }
 
 // mailLease is how long one desk has a mailing to itself. It can't be shorter than the clocks may differ, because
@@ -32,24 +61,19 @@ var errLeaseTaken = errors.New("another desk is sending this mail")
 
 // sendUnlessSent calls send, unless a desk has finished the mailing. It returns nil if no other try is needed.
 func (d *Desk) sendUnlessSent(ctx context.Context, m mailing, send func() error) error {
-	record := d.makeTicket(m.name, m.due)
-	record.Keep, record.Holder = true, wire.NewSecret("all desks")
-	if isUnsent, err := d.presentTicket(ctx, m.account, record); !isUnsent {
+	if finished, err := d.readMark(ctx, mark(m)); finished != markUnset {
 		return err
 	}
-	if isOurs, err := d.presentTicket(ctx, m.account, d.makeLease(m, time.Now())); err != nil {
+	if outcome, err := d.presentTicket(ctx, m.account, d.makeLease(m, time.Now())); err != nil {
 		return err
-	} else if !isOurs {
+	} else if outcome != wire.Done {
 		return errLeaseTaken
 	}
 
 	if err := send(); err != nil {
 		return err
 	}
-
-	record.Keep = false
-	_, err := d.presentTicket(ctx, m.account, record)
-	return err
+	return d.setMark(ctx, mark(m))
 }
 
 // makeLease returns the ticket for the present period of a mailing. Periods count from when it was due, so that a first
@@ -60,11 +84,4 @@ func (d *Desk) makeLease(m mailing, now time.Time) *wire.Ticket {
 	lease.Keep, lease.LongLived = true, false
 	lease.Holder = d.deriveTicketID("holder " + d.outbox.instance)
 	return lease
-}
-
-// presentTicket holds or spends a ticket. It reports false if the ticket is spent, expired, or has another holder.
-func (d *Desk) presentTicket(ctx context.Context, account string, ticket *wire.Ticket) (bool, error) {
-	ctx = client.WithRules(ctx, wire.RulesExempt)
-	answer, err := d.Keys.Verifier.Verify(ctx, account, wire.Verification{Ticket: ticket})
-	return err == nil && answer.Outcome == wire.Done, err
 }

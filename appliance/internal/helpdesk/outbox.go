@@ -114,11 +114,13 @@ func (d *Desk) mailOfficers(ctx context.Context, p *wire.Proposal) error {
 		return err
 	}
 
-	return d.sendUnlessSent(ctx, mailing{name: "officers " + p.ID, account: ticketAccount, due: p.OpenedAt}, func() error {
+	toOfficers := newOfficersMailing(p, ticketAccount)
+	return d.sendUnlessSent(ctx, toOfficers, func() error {
 		m := d.composeProposalMail(d.describeProposal(ctx, p))
 		for _, m.To = range addresses {
 			m.Key = "officer " + p.ID + " " + m.To
-			err = errors.Join(err, d.outbox.runUnlessFinished(m.Key, p, func() error { return d.sendMessage(ctx, p, m) }))
+			send := func() error { return d.sendMessage(ctx, p, toOfficers, m) }
+			err = errors.Join(err, d.outbox.runUnlessFinished(m.Key, p, send))
 		}
 		return err
 	})
@@ -136,19 +138,19 @@ func (d *Desk) mailOwner(ctx context.Context, p *wire.Proposal) error {
 		return err
 	}
 
-	return d.sendUnlessSent(ctx, mailing{name: "owner " + p.ID, account: x.account, due: x.ApprovedAt}, func() error {
+	return d.sendUnlessSent(ctx, x.newMailing(), func() error {
 		return d.outbox.runUnlessFinished("handover "+p.ID, p, func() error {
-			return d.sendMessage(ctx, p, d.composeHandoverMail(ctx, x))
+			return d.sendMessage(ctx, p, x.newMailing(), d.composeHandoverMail(ctx, x))
 		})
 	})
 }
 
 // sendMessage returns an error if the message is worth another try.
-func (d *Desk) sendMessage(ctx context.Context, p *wire.Proposal, m mail.Message) error {
+func (d *Desk) sendMessage(ctx context.Context, p *wire.Proposal, of mailing, m mail.Message) error {
 	err := d.Mail.Send(ctx, m)
 	if rejection, isRejected := errors.AsType[mail.Rejection](err); isRejected && !rejection.Temporary {
 		d.Log.Warn("a mail is refused for good", "proposal", p.ID, "error", err)
-		return nil
+		return d.setMark(ctx, of.markOfRefusal())
 	} else if err == nil {
 		d.Log.Info("mailed", "proposal", p.ID, "subject", m.Subject)
 	}

@@ -94,7 +94,8 @@ func (r refusal) Error() string { return r.Text }
 func badRequest(text string) refusal { return refusal{http.StatusBadRequest, text} }
 
 func (d *Desk) showError(v visit, err error) {
-	_ = d.renderPage(v, view{Page: "error", Title: "That didn't work", Problem: d.logAndExplainError(v, err)})
+	problem := warnOfFailedSuspension(v, d.logAndExplainError(v, err))
+	_ = d.renderPage(v, view{Page: "error", Title: "That didn't work", Problem: problem})
 }
 
 // problemAdvice says what to do about a problem, where the desk knows more than web.Explain.
@@ -131,6 +132,9 @@ func explainFieldError(e wire.FieldError) string {
 	switch {
 	case e.Field == "signature":
 		subject = "Your signature"
+	case e.Field == "accounts" && strings.Contains(e.Reason, "account of an officer"):
+		return "This is the account of an officer, who can't approve for it, and too few others are left. " +
+			"Ask the operators to add an officer to the policy."
 	case e.Field == "accounts":
 		subject = "You"
 	case strings.HasPrefix(e.Field, "accounts[") && strings.HasSuffix(e.Field, "]"):

@@ -103,6 +103,8 @@ func (p personPage) chooseVerdict() verdict {
 	isKeptOut := slices.ContainsFunc(p.Findings, func(f findingRow) bool { return f.KeepsOut })
 	isWarned := !p.History.WarnedAt.IsZero() && !p.History.HasNewPassword && !p.History.IsDismissed
 	last, _ := p.History.findLastAttempt()
+	isRefusedSince := last.IsRefused() && last.At.After(p.History.WarnedAt)
+	hasSettledWarning := !p.History.WarnedAt.IsZero() && !isRefusedSince
 
 	switch {
 	case isWarned && isKeptOut:
@@ -111,7 +113,9 @@ func (p personPage) chooseVerdict() verdict {
 		return verdict{toneBad, "Somebody else may know their password"}
 	case isKeptOut:
 		return verdict{toneBad, "Why they can't get in"}
-	case !p.History.WarnedAt.IsZero():
+	case hasSettledWarning && p.History.IsDismissed:
+		return verdict{toneUnsure, "There was a warning, and they have dismissed it"}
+	case hasSettledWarning:
 		return verdict{toneUnsure, "There was a warning, and their password has changed since"}
 	case p.PasswordMayHaveExpired:
 		return verdict{toneUnsure, "Their account is open, but their password is old"}

@@ -89,19 +89,23 @@ func (d *Desk) showHome(v visit) error {
 // proposalPage is the page of one proposal.
 type proposalPage struct {
 	proposalRow
-	policy      tenantPolicy
-	Owner       *subject        // nil: it is about several accounts, or the account is gone
-	Credentials []credentialRow // those that it names, and the account still has
-	Ballots     ballots
-	Warnings    []string
+	policy       tenantPolicy
+	Owner        *subject        // nil: it is about several accounts, or the account is gone
+	Credentials  []credentialRow // those that it names, and the account still has
+	Removed      int             // how many others it names
+	Ballots      ballots
+	Warnings     []string
+	OfficersMail mailState // while it is open
 
 	// What becomes of its link or pass.
-	Secret   string // "link" or "pass"; empty: it has none, or it was proposed on the command line
-	IsLost   bool   // this desk can't compute it
-	MailedTo string
-	Issued   *issued // nil: it doesn't work now
-	CanShow  bool
-	WasSent  bool // by this request
+	Secret     string // "link" or "pass"; empty: it has none, or it was proposed on the command line
+	IsLost     bool   // this desk can't compute it
+	MailedTo   string
+	OwnersMail mailState // after the last approval
+	Issued     *issued   // nil: it doesn't work now
+	CanShow    bool
+	WasShown   bool // to the reader
+	WasSent    bool // by this request
 }
 
 func (d *Desk) prepareProposalPage(v visit) (*proposalPage, error) {
@@ -132,14 +136,27 @@ func (d *Desk) addOwner(v visit, page *proposalPage) error {
 	}
 	page.policy, page.Owner = c.policy, &c.subject
 	for _, row := range c.listCredentials() {
-		if slices.Contains(reset.Credentials, row.ID) {
+		isLater := p.State != stateOpen && row.AddedAt.After(p.OpenedAt) // new backup codes have the old ones' id
+		if slices.Contains(reset.Credentials, row.ID) && !isLater {
 			page.Credentials = append(page.Credentials, row)
 		}
 	}
+	page.Removed = len(reset.Credentials) - len(page.Credentials)
+
 	if p.State == stateOpen {
 		page.Warnings = d.listActWarnings(v.context(), c, nameOfProposal(p.Resets))
 	}
+	if p.State == stateOpen && d.Mail != nil {
+		if page.OfficersMail, err = d.readMailState(v.context(), newOfficersMailing(p, reset.Account)); err != nil {
+			return err
+		}
+	}
+	return d.addHandover(v, page, c)
+}
 
+// addHandover adds what becomes of a proposal's link or pass.
+func (d *Desk) addHandover(v visit, page *proposalPage, c caseFile) (err error) {
+	p := page.Proposal
 	if !hasHandover(p.Resets) || !strings.HasPrefix(p.ProposedBy, "helpdesk/") || p.RequestedBy == "" {
 		return nil
 	}
@@ -147,8 +164,16 @@ func (d *Desk) addOwner(v visit, page *proposalPage) error {
 	if page.Secret, page.IsLost, page.MailedTo = "link", !isFound, h.address; p.Resets.PassHours != 0 {
 		page.Secret = "pass"
 	}
-	page.Issued, err = d.findIssued(v.context(), p, c)
-	page.CanShow = page.Issued.canBeShownTo(v.staff)
+	if page.Issued, err = d.findIssued(v.context(), p, c); page.Issued == nil {
+		return err
+	}
+
+	if page.MailedTo != "" {
+		page.OwnersMail, err = d.readMailState(v.context(), page.Issued.newMailing())
+	} else {
+		page.CanShow, err = d.canShow(v, page.Issued)
+		page.WasShown = !page.CanShow && p.RequestedBy == v.staff.Account
+	}
 	return err
 }
 

@@ -113,6 +113,9 @@ func (d *Desk) requireStaff(next handler) handler {
 		}
 		if v.staff != nil {
 			v.r = v.r.WithContext(client.WithOnBehalfOf(v.context(), v.staff.Account))
+			if err := d.endLeftShowing(v); err != nil {
+				return err
+			}
 			d.serveVisit(v, next)
 			return nil
 		}

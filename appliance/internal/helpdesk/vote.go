@@ -65,6 +65,9 @@ func (d *Desk) carryVote(v visit, page *proposalPage) error {
 		return badRequest("Only officers can approve or reject a request.")
 	case choice != "approve" && choice != "reject":
 		return badRequest("Choose Approve or Reject.")
+	case choice == "approve" && page.State == stateDone && slices.Contains(page.ApprovedBy, officer.Name),
+		choice == "reject" && slices.Contains(page.RejectedBy, officer.Name):
+		return nil // the form was sent twice
 	case page.State != stateOpen:
 		return badRequest("This request was over before your signature arrived.")
 	}

@@ -143,6 +143,7 @@ func checkHandoverAcrossInstances(d *site.Desk) {
 	olga.Post(shown+"/show", olga.Get(shown).Forms()[0].FillIn(nil)).RequireText("nothing to show")
 	hal.Post(mailed+"/show", show).RequireText("nothing to show")
 	codes := hal.Get(shown).Submit(shown+"/show", nil).RequireName("handover").ReadBackupCodes()
+	hal.Get("/")
 	hal.Server = second
 	hal.Post(shown+"/show", show).RequireText("nothing to show")
 	if reply := s.BeginVPN("ann").EnterCode(codes[0]); !reply.IsAccept() {

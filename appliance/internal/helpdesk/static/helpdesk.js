@@ -31,4 +31,13 @@
     (field instanceof HTMLElement ? field : error).focus();
     error.scrollIntoView({ block: "nearest" });
   }
+
+  // A double click sends a form once.
+  let sentAt = 0;
+  addEventListener("submit", (event) => {
+    if (event.defaultPrevented) return; // it waits for a passkey
+    if (Date.now() - sentAt < 5000) event.preventDefault();
+    else sentAt = Date.now();
+  });
+  addEventListener("pageshow", () => (sentAt = 0));
 })();
