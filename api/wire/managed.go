@@ -72,7 +72,8 @@ type Resets struct {
 type SupportCase struct {
 	// The number in your ticket system, such as INC0012345, HELP-123 or #4711. It has an optional #, an optional prefix
 	// and a number. The prefix is a capital letter, up to 9 more capital letters or digits, and an optional hyphen.
-	// The number is one to three groups of digits, with a hyphen or a dot between them.
+	// The number is one to three groups of digits, with a hyphen or a dot between them. From feature level 10 on, forms
+	// like IT_1234, IT-HELP-123, ITSERVICEDESK-12, 2027/0105 and 1234A are valid too.
 	TicketNumber string `json:"ticket_number,omitzero" maxLength:"32" example:"INC0012345"`
 	// How the help desk has made sure who is calling. none means that it hasn't.
 	CallerVerifiedBy string `json:"caller_verified_by,omitzero" enum:"call-back,in-person,video-call,manager,other,none"`

@@ -39,15 +39,22 @@ func DescribeCallerCheck(name string) string {
 // MaxTicketNumber is the length of the longest ticket number.
 const MaxTicketNumber = 32
 
-// ticketNumberPattern has room for one short word, so a ticket number can't be a sentence, markup or a formula.
-// Nodes replay it: change it only with a new feature level.
-var ticketNumberPattern = regexp.MustCompile(`^#?([A-Z][A-Z0-9]{0,9}-?)?[0-9]+([-.][0-9]+){0,2}$`)
+// These patterns have room for at most two short words, so a ticket number can't be a sentence, markup or a formula.
+// Nodes replay them: change one only with a new feature level.
+var (
+	ticketNumberPattern = regexp.MustCompile(
+		`^#?([A-Z][A-Z0-9]{0,12}([-_][A-Z][A-Z0-9]{0,9})?[-_]?)?[0-9]+([-_./][0-9]+){0,2}[A-Z]?$`)
+	plainTicketNumberPattern = regexp.MustCompile(`^#?([A-Z][A-Z0-9]{0,9}-?)?[0-9]+([-.][0-9]+){0,2}$`)
+)
 
 // CheckTicketNumber returns an error that states the syntax, unless the text is a ticket number.
 func CheckTicketNumber(text string) error {
 	if len(text) <= MaxTicketNumber && ticketNumberPattern.MatchString(text) {
 		return nil
 	}
-	return fmt.Errorf("must look like INC0012345, HELP-123 or #4711: a prefix of up to 10 capital letters and digits, "+
-		"if any, and then a number, with at most %d characters in all", MaxTicketNumber)
+	return fmt.Errorf("must look like INC0012345, IT-HELP-123, 2027/0105 or #4711: up to two short words, if any, "+
+		"and then a number, without spaces and with at most %d characters in all", MaxTicketNumber)
 }
+
+// IsPlainTicketNumber reports whether a ticket number has one of the forms that feature level 9 takes.
+func IsPlainTicketNumber(number string) bool { return plainTicketNumberPattern.MatchString(number) }

@@ -10,6 +10,7 @@ import (
 func TestTicketNumbersOfRealSystemsAreValid(t *testing.T) {
 	for _, number := range []string{
 		"INC0012345", "RITM0012345", "INC000000012345", "HELP-123", "IT2-45", "#4711", "4711", "#SR-88",
+		"IT_1234", "IT-HELP-123", "ITSERVICEDESK-12", "2027/0105", "1234A",
 		"INC-2026-0042", "I2601-001", "T20260104.0001", "2026010410000012", strings.Repeat("1", audit.MaxTicketNumber),
 	} {
 		if err := audit.CheckTicketNumber(number); err != nil {

@@ -9,6 +9,9 @@ import (
 // levelSupportCases is the feature level from which a proposal to officers can have a SupportCase.
 const levelSupportCases = 9
 
+// levelTicketForms is the feature level from which a ticket number needn't be plain: see audit.IsPlainTicketNumber.
+const levelTicketForms = 10
+
 // SupportCase says which call has led to a proposal to officers, as its proposer claims. Officers sign it, and the log
 // records it. Each field is optional, and neither is free text.
 type SupportCase struct {
@@ -28,7 +31,15 @@ func (q *Propose) isSupportCaseAllowed(state State) (bool, error) {
 	if hasBadNumber || hasBadCheck || q.Act.OfficersTenant() == "" {
 		return false, nil
 	}
-	return state.AtLeast(levelSupportCases)
+	return state.AtLeast(c.NeededLevel())
+}
+
+// NeededLevel returns the feature level from which a proposal can have this support case.
+func (c *SupportCase) NeededLevel() uint32 {
+	if c.TicketNumber != "" && !audit.IsPlainTicketNumber(c.TicketNumber) {
+		return levelTicketForms
+	}
+	return levelSupportCases
 }
 
 // Text returns the lines that a support case adds to a proposal's text, between the roster and the act. They are

@@ -70,3 +70,11 @@ func TestSupportCasesReadTheSameForEver(t *testing.T) {
 		t.Errorf("%v; the texts are:\n%s", err, texts)
 	}
 }
+
+func TestNewFormsOfTicketNumbersNeedTheirLevel(t *testing.T) {
+	for number, want := range map[string]uint32{"": 9, "HELP-123": 9, "IT_1234": 10, "2027/0105": 10} {
+		if got := (&SupportCase{TicketNumber: number}).NeededLevel(); got != want {
+			t.Errorf("%q needs level %d, want %d", number, got, want)
+		}
+	}
+}

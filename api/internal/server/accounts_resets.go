@@ -31,6 +31,11 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 	if err != nil {
 		return nil, err
 	}
+	if supportCase != nil {
+		if err := a.node.NeedLevel(ctx, supportCase.NeededLevel()); err != nil {
+			return nil, err
+		}
+	}
 	if r.Link != nil {
 		return a.linkAccounts(ctx, c, r.Link, supportCase)
 	}

@@ -11,7 +11,7 @@ import (
 type supportCase struct{ ticketNumber, callerCheck string }
 
 // supportCasePattern matches the end of a detail from which the authority was cut off.
-var supportCasePattern = regexp.MustCompile(`(?:(?:^|, )` + audit.DetailTicketNumber + `([#A-Z0-9.-]+))?` +
+var supportCasePattern = regexp.MustCompile(`(?:(?:^|, )` + audit.DetailTicketNumber + `([#A-Z0-9._/-]+))?` +
 	`(?:(?:^|, )` + audit.DetailCallerCheck + `([a-z-]+))?$`)
 
 // cutSupportCase takes the support case off the end of a detail from which the authority was cut off.

@@ -7,13 +7,15 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/cluster/audit"
 )
 
 // searchResults is the page of a search.
 type searchResults struct {
-	Text    string
-	Rows    []searchRow
-	HasMore bool
+	Text      string
+	Rows      []searchRow
+	HasMore   bool
+	Proposals []proposalRow // whose ticket number is the text
 }
 
 type searchRow struct {
@@ -21,11 +23,11 @@ type searchRow struct {
 	HasLeft                    bool
 }
 
-// showSearch goes straight to the person if it finds only one.
+// showSearch goes straight to the person if it finds only one, and there can be no other.
 func (d *Desk) showSearch(v visit) error {
 	text := strings.TrimSpace(v.r.URL.Query().Get("q"))
 	if text == "" || len(text) > directory.MaxSearchText || !wire.IsAccountName(strings.ReplaceAll(text, ".", "-")) {
-		problem := badRequest("Type the start of a login, a name or an address: one line of up to 128 bytes.")
+		problem := badRequest("Type a login, a name, an address or a ticket number: one line of up to 128 bytes.")
 		return d.renderPage(v, view{Page: "search", Title: "Find a person", Problem: problem, Data: searchResults{}})
 	}
 	found := searchResults{Text: text}
@@ -35,11 +37,35 @@ func (d *Desk) showSearch(v visit) error {
 	if err := d.searchAccounts(v.context(), &found); err != nil {
 		return err
 	}
-	if len(found.Rows) == 1 {
+	if err := d.searchTickets(v, &found); err != nil {
+		return err
+	}
+
+	if found.isUnambiguous() {
 		v.redirect(found.Rows[0].Path)
 		return nil
 	}
 	return d.renderPage(v, view{Page: "search", Title: "Find a person", Data: found})
+}
+
+func (r searchResults) isUnambiguous() bool {
+	if len(r.Rows) != 1 || len(r.Proposals) > 0 {
+		return false
+	}
+	return !r.HasMore || strings.EqualFold(r.Rows[0].Login, r.Text)
+}
+
+// searchTickets adds the proposals with this ticket number.
+func (d *Desk) searchTickets(v visit, found *searchResults) error {
+	number := strings.TrimPrefix(strings.ToUpper(found.Text), "#")
+	if audit.CheckTicketNumber(number) != nil {
+		return nil
+	}
+
+	all, err := d.listProposals(v.context())
+	isOther := func(p wire.Proposal) bool { return strings.TrimPrefix(p.SupportCase.TicketNumber, "#") != number }
+	found.Proposals = d.describeProposals(v, slices.DeleteFunc(all, isOther))
+	return err
 }
 
 func (d *Desk) searchDirectory(ctx context.Context, found *searchResults) error {

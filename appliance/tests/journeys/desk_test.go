@@ -96,7 +96,8 @@ func checkNamesStayText(d *site.Desk) {
 			t.Errorf("the name isn't text on %v", p)
 		}
 	}
-	hal.Get("/search?q=*").RequireName("person").RequireText("The directory has nobody") // only the account starts with it
+	hal.Get("/search?q=*").RequireText(name).RequireText("There may be more") // the directory is not asked for one letter
+	hal.Get("/person?" + account).RequireText("The directory has nobody")
 	hal.Get("/search?q=" + url.QueryEscape("*)(uid=*")).RequireText("Nobody's login")
 	hal.Get("/search?q=" + strings.Repeat("a", 129)).RequireText("up to 128 bytes")
 	d.Mail.Got(1, "olga@mail.example", fmt.Sprintf("%q", name))

@@ -27,8 +27,8 @@ type Matches struct {
 	HasMore bool     // the search was cut off
 }
 
-// SearchPeople finds those whose login, name or address starts with a text, or has a part that starts with each of its words. No
-// character of the text is special. People who have left are found too.
+// SearchPeople finds those whose login, name or address starts with a text, and those in whose name each of its words
+// begins a word, with or without accents. No character of the text is special. People who have left are found too.
 func (d *Directory) SearchPeople(ctx context.Context, text string, stripDomains ...string) (found Matches, err error) {
 	if text = strings.Join(strings.Fields(text), " "); text == "" || len(text) > MaxSearchText || !utf8.ValidString(text) {
 		return found, fmt.Errorf("a search must have 1 to %d bytes of text", MaxSearchText)
@@ -38,7 +38,11 @@ func (d *Directory) SearchPeople(ctx context.Context, text string, stripDomains 
 		if err != nil && RefusalOf(err) == "" {
 			return true, err
 		}
-		if found, err = d.searchByStart(conn, text); err == nil && exact != nil {
+		if found, err = d.searchByStart(conn, text); err == nil && !found.HasMore {
+			err = d.addMatchesByWords(conn, text, &found)
+		}
+		slices.SortFunc(found.People, func(a, b Person) int { return cmp.Compare(a.Login, b.Login) })
+		if err == nil && exact != nil {
 			found.putFirst(d.config.memberFromEntry(exact, time.Now()))
 		}
 		return true, err
@@ -54,7 +58,7 @@ func (m *Matches) putFirst(first Person) {
 
 func (d *Directory) searchByStart(conn *ldap.Conn, text string) (found Matches, _ error) {
 	if utf8.RuneCountInString(text) < minSearchLetters {
-		return found, nil
+		return Matches{HasMore: true}, nil
 	}
 	result, err := conn.Search(&ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, Filter: allOf(d.config.filterForSearch(text), d.config.filterForAnyName()),
@@ -69,7 +73,6 @@ func (d *Directory) searchByStart(conn *ldap.Conn, text string) (found Matches, 
 	for _, entry := range result.Entries {
 		found.People = append(found.People, d.config.memberFromEntry(entry, time.Now()))
 	}
-	slices.SortFunc(found.People, func(a, b Person) int { return cmp.Compare(a.Login, b.Login) })
 	return found, nil
 }
 

@@ -1,10 +1,12 @@
 package directory
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 )
@@ -86,6 +88,7 @@ func readMatchingEntryIfShown(conn *ldap.Conn, dn, filter string, attributes ...
 type subtreeSearch struct {
 	base, filter string
 	attributes   []string
+	deadline     time.Time // after which it reads no further page; zero: there is none
 }
 
 // visitEntries reads the results in pages (RFC 2696). Unless it returns an error, it has visited all of them.
@@ -109,12 +112,14 @@ func (s subtreeSearch) visitEntries(conn *ldap.Conn, visit func(*ldap.Entry)) er
 			return errors.New("the server has stopped paging before the last page")
 		case !isPaged || len(next.Cookie) == 0:
 			return nil
+		case !s.deadline.IsZero() && time.Now().After(s.deadline):
+			return cutShortError{result: context.DeadlineExceeded}
 		}
 		paging.SetCookie(next.Cookie)
 	}
 }
 
-// cutShortError says that a search has exceeded one of the server's limits.
+// cutShortError says that a search has exceeded its deadline, or one of the server's limits.
 type cutShortError struct {
 	result     error
 	hasTooMany bool // it was the limit on the number of entries
