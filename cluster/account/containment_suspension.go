@@ -94,7 +94,7 @@ func (q *Suspend) decideForSeveral(policy Policy, prev *State, cmd *Command) Dec
 
 	decision := saveAndRemember(next, cmd, verdict{outcome: Done, subject: q.Credentials[0]})
 	if q.Stolen {
-		decision.Entry.Detail = "reported stolen"
+		decision.Entry.Detail = audit.DetailReportedStolen
 	}
 	for _, id := range q.Credentials[1:] {
 		entry := *decision.Entry

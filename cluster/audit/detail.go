@@ -15,6 +15,13 @@ const (
 	DetailNamesHash = "names sha256 " // of a page of names: see NamesPage
 )
 
+// DetailAbout begins a part of "propose-act" from feature level 10 on. The pseudonyms of the accounts that
+// officers are asked about follow, with spaces between them.
+const DetailAbout = "about accounts "
+
+// DetailReportedStolen begins the detail of each "suspend-credential" of a report of theft.
+const DetailReportedStolen = "reported stolen"
+
 // DetailByDirectory is a part of "suspend-account" and "resume-account" if they are about the suspension of a user who
 // has left the directory.
 const DetailByDirectory = "by the directory"

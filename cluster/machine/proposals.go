@@ -241,7 +241,11 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	// The text can have what others may not read, such as the path of a URL. The log is public.
 	what, _, _ := strings.Cut(proposal.Text[strings.Index(proposal.Text, "\nact: ")+1:], "\n")
 	result.detail = fmt.Sprintf("%s, text sha256 %x", what, sha256.Sum256([]byte(proposal.Text)))
-	result.detail = joinDetails(result.detail, proposal.SupportCase.logDetail())
+	about, err := q.Act.ResetAccounts.logAccounts(state)
+	if err != nil {
+		return result, err
+	}
+	result.detail = joinDetails(result.detail, about, proposal.SupportCase.logDetail())
 
 	// Signatures stay in Raft's log. Under an id that was used, somebody could send them again.
 	spent, err := tx.Get([]byte(spentPrefix + proposal.ID))

@@ -66,7 +66,7 @@ func (c *Command) DefineOptions(define func(field *string, name, defaultValue, h
 	define(&c.Out, "out", "", "New file for the report: .html, .csv or .jsonl")
 	define(&c.Since, "since", "", export.SinceHelp)
 	define(&c.Follow, "follow", "", export.FollowHelp)
-	define(&c.Filter.Person, "person", "", "Only this account name, login or pseudonym")
+	define(&c.Filter.Person, "person", "", "Only the events about this account name, login or pseudonym, and what they did at a help desk")
 	define(&c.Filter.Range.From, "from", "", export.FromHelp)
 	define(&c.Filter.Range.To, "to", "", export.ToHelp)
 	define(&c.MaxAge, "max-age", "", export.MaxAgeHelp)

@@ -3,6 +3,7 @@ package auditreport
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"strongroom.internal/cluster/audit"
@@ -20,6 +21,12 @@ type event struct {
 	client      string
 	names       *people
 	row         audit.SignInRow
+
+	// Pseudonyms, besides that of the entry's account.
+	about []string // of the accounts for which the entry's proposal asks
+	staff string   // of the person at the help desk who has sent the request
+	asker string   // of the person at the help desk who has opened the entry's proposal
+
 	authority
 	supportCase
 }
@@ -27,7 +34,35 @@ type event struct {
 // authority is the proposal that has caused an entry.
 type authority struct{ proposal, proposer, approvers string }
 
-func (e *event) person() string { return e.names.label(e.Account, e.Time) }
+// person names whom an event is about.
+func (e *event) person() string {
+	if len(e.about) == 0 {
+		return e.names.label(e.Account, e.Time)
+	}
+
+	var labels []string
+	for _, pseudonym := range e.about {
+		labels = append(labels, e.names.label(pseudonym, e.Time))
+	}
+	return strings.Join(labels, ", ")
+}
+
+// concerns reports whether an event is about a person, or was caused by them at a help desk.
+func (e *event) concerns(isPerson func(pseudonym string) bool) bool {
+	subject := cmp.Or(e.Account, e.Subject) // a search of the log has the person as its subject
+	return isPerson(subject) || isPerson(e.staff) || isPerson(e.asker) || slices.ContainsFunc(e.about, isPerson)
+}
+
+// namePseudonyms replaces the pseudonyms in the detail with names.
+func (e *event) namePseudonyms() string {
+	detail := e.Detail
+	for _, pseudonym := range append([]string{e.staff}, e.about...) {
+		if pseudonym != "" {
+			detail = strings.ReplaceAll(detail, pseudonym, e.names.label(pseudonym, e.Time))
+		}
+	}
+	return detail
+}
 
 func (e *event) hasSucceeded() bool {
 	if e.row.Result == audit.SignInRefused {
@@ -72,10 +107,12 @@ type interpreter struct {
 	restore   authority            // of the last restore
 }
 
-// opener is who has opened a proposal.
+// opener is who has opened a proposal, and for whom.
 type opener struct {
-	client, staff string
-	name          string // of an officer, who is only a key until they approve
+	client string
+	staff  string   // a pseudonym
+	about  []string // see event.about
+	name   string   // of an officer, who is only a key until they approve
 }
 
 func newInterpreter(names *people, emit func(*event) error) *interpreter {
@@ -194,13 +231,13 @@ func (in *interpreter) addAuthority(e *event) {
 	if !in.followsApproval(e) || hasFreeText {
 		in.approval = nil
 	}
-	staff := ""
 	if !hasFreeText {
-		staff = in.names.label(e.FindDetail(staffDetail), e.Time)
+		e.staff = e.FindDetail(staffDetail)
 	}
 	switch {
 	case e.Operation == "propose-act" && e.hasSucceeded():
-		in.proposals.Put(e.Subject, opener{client: e.client, staff: staff})
+		about := strings.Fields(e.FindDetail(audit.DetailAbout))
+		in.proposals.Put(e.Subject, opener{client: e.client, staff: e.staff, about: about})
 		e.supportCase = readSupportCase(&e.Entry)
 	case e.Operation == "approve-act" && finalApprovalPattern.MatchString(e.Detail):
 		in.approval = e.signed
@@ -223,11 +260,14 @@ func (in *interpreter) addAuthority(e *event) {
 	if e.proposal != "" {
 		opened := in.proposals.Get(e.proposal)
 		proposer := cmp.Or(e.proposer, opened.name, strings.TrimPrefix(opened.client, "operator "), notRecorded)
-		e.proposer = withStaff(proposer, opened.staff)
+		e.proposer, e.asker = withStaff(proposer, in.names.label(opened.staff, e.Time)), opened.staff
 	}
-	e.client = withStaff(e.client, staff)
+	if e.proposal == "" || e.Operation == "approve-act" { // an act's entries only repeat who has sent the last approval
+		e.client = withStaff(e.client, in.names.label(e.staff, e.Time))
+	}
 	if strings.HasSuffix(e.Operation, "-act") {
-		e.proposal = e.Subject
+		opened := in.proposals.Get(e.Subject)
+		e.proposal, e.about, e.asker = e.Subject, opened.about, opened.staff
 	}
 	if e.Operation == "approve-act" && e.hasSucceeded() && e.approvers == "" {
 		e.approvers = e.FindDetail("by ")

@@ -1,7 +1,6 @@
 package auditreport
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"path"
@@ -46,7 +45,7 @@ func (f Filter) String() string {
 func (f Filter) newMatcher(names *people) (func(*event) bool, error) {
 	isPerson, err := f.newPersonMatcher(names)
 	return func(e *event) bool {
-		return isPerson(cmp.Or(e.Account, e.Subject)) && // a search of the log has the person as its subject
+		return e.concerns(isPerson) &&
 			(f.Kind == "" || f.Kind == string(e.kind)) &&
 			(f.Outcome == "" || e.hasOutcome(f.Outcome)) &&
 			(f.Client == "" || f.Client == e.Actor || f.Client == e.client || f.Client == path.Base(e.Actor))

@@ -35,6 +35,7 @@ type page struct {
 	Resets, Seeds, Decisions *table
 	Changes, Routine         *table // all events; they are apart so that sign-ins can't push a change off the page
 
+	Suspensions        suspensions
 	Revealed, Imported int64
 	WithoutEntry       int64 // refusals whose reason is not recorded, from before feature level 7
 	Unknown            int64 // entries with an operation of a later release
@@ -101,6 +102,9 @@ func (p *page) add(e *event, isSelected bool) error {
 		details := e.describeDetails()
 		if e.approvers != "" && e.Operation != "approve-act" {
 			details = strings.TrimPrefix(details+"; "+e.describeAuthority()+e.describeSupportCase(), "; ")
+			if e.asker != "" {
+				details += "; asked for by " + e.proposer
+			}
 		}
 		return []string{string(e.kind), e.what, e.person(), e.result, e.client, details}
 	})
@@ -112,6 +116,7 @@ func (p *page) addToAnswers(e *event) {
 	p.Keys.add(e)
 	p.SystemKeys.add(e)
 	p.Reads.add(e)
+	p.Suspensions.add(e)
 	p.History.add(e, true)
 	switch e.kind {
 	case audit.KindSignIn:
@@ -170,10 +175,11 @@ func (e *event) describeDetails() string {
 	if e.Key != "" {
 		parts = append(parts, "key "+e.Key)
 	}
-	if letters := []rune(e.Detail); len(letters) > maxDetailOnPage {
+	detail := e.namePseudonyms()
+	if letters := []rune(detail); len(letters) > maxDetailOnPage {
 		parts = append(parts, string(letters[:maxDetailOnPage])+"… (shortened here; see the spreadsheet)")
-	} else if e.Detail != "" {
-		parts = append(parts, e.Detail)
+	} else if detail != "" {
+		parts = append(parts, detail)
 	}
 	if e.Coalesced > 0 {
 		parts = append(parts, fmt.Sprintf("%d earlier refusals have no entry of their own", e.Coalesced))

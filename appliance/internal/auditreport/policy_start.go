@@ -16,10 +16,10 @@ type startSettings struct {
 	// IsLogBeginning is true if there was nothing before. IsWhole is true if Table covers all tenants and the cluster.
 	IsLogBeginning, IsWhole bool
 
-	time     time.Time
-	tenants  []string           // whose whole policy is known
-	listed   map[[2]string]bool // by tenant and key
-	warnings []string
+	time    time.Time
+	tenants []string           // whose whole policy is known
+	listed  map[[2]string]bool // by tenant and key
+	worst   []weakening        // one more than Warnings shows
 }
 
 // beginPeriod takes the period's first entry, or the time of the last one before a period without any.
@@ -90,18 +90,23 @@ func (s *startSettings) addSetting(tenant string, found policysetting.Weakening)
 
 	value := found.DescribeValue(found.After)
 	s.Table.addRow(tenant, found.Key, value, found.Risk)
-	if !found.IsUsual && len(s.warnings) <= maxRemarks {
-		warning := fmt.Sprintf("At the start of the period, %s was %s in %s: %s.", found.Key, value, tenant, found.Risk)
-		s.warnings = append(s.warnings, warning)
+	if !found.IsUsual {
+		s.worst = append(s.worst, weakening{Weakening: found, tenant: tenant})
+		slices.SortStableFunc(s.worst, worstFirst)
+		s.worst = s.worst[:min(len(s.worst), maxRemarks+1)]
 	}
 }
 
 // Warnings names the first weak settings that a new installation doesn't have.
-func (s *startSettings) Warnings() []string {
-	if len(s.warnings) > maxRemarks {
-		return append(s.warnings[:maxRemarks:maxRemarks], "There were more weak settings. Question 4 lists them.")
+func (s *startSettings) Warnings() (warnings []string) {
+	for _, x := range s.worst[:min(len(s.worst), maxRemarks)] {
+		warnings = append(warnings, fmt.Sprintf("At the start of the period, %s was %s in %s: %s.",
+			x.Key, x.DescribeValue(x.After), x.tenant, x.Risk))
 	}
-	return s.warnings
+	if len(s.worst) > maxRemarks {
+		warnings = append(warnings, "There were more weak settings. Question 4 lists them.")
+	}
+	return warnings
 }
 
 // ListKnownTenants names the first tenants whose policies were compared with the defaults.

@@ -121,7 +121,7 @@ func (x *weakening) describeEnd() string {
 	return cmp.Or(x.end, x.ruleGone, "Still set at the end of this report")
 }
 
-// Warnings describes the first weakenings, beginning with those that are still set.
+// Warnings describes the worst weakenings. Among equals, those that are still set come first.
 func (w *weakenings) Warnings() []string {
 	var standing, ended []weakening
 	for _, x := range w.list {
@@ -135,6 +135,7 @@ func (w *weakenings) Warnings() []string {
 	}
 
 	all := slices.Concat(standing, ended)
+	slices.SortStableFunc(all, worstFirst)
 	shown := min(len(all), maxRemarks)
 	var warnings []string
 	for _, x := range all[:shown] {
@@ -148,6 +149,8 @@ func (w *weakenings) Warnings() []string {
 	}
 	return warnings
 }
+
+func worstFirst(a, b weakening) int { return policysetting.WorstFirst(a.Weakening, b.Weakening) }
 
 // nameSettings continues a sentence with each setting's name once, so that many small changes can't hide a grave one.
 func nameSettings(list []weakening) string {

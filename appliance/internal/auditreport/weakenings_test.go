@@ -93,8 +93,9 @@ func TestEachWeakeningIsFoundInTheWholePoliciesOfOldReleases(t *testing.T) {
 
 	page := makePage(t, exportFrom(t, earlier, period))
 	expectRows(t, page.Rows("weakenings", "Tenant", "Setting"), want...)
-	_, further, _ := strings.Cut(page.Text("answers"), "Further such changes: ")
-	expectText(t, further, "officer_approvals")
+	worst, further, _ := strings.Cut(page.Text("answers"), "Further such changes: ")
+	expectText(t, worst, "officer_approvals")
+	expectText(t, further, "code_domain")
 }
 
 func TestWeakeningsSayWhatBecameOfThem(t *testing.T) {
@@ -298,4 +299,15 @@ func TestExportOfRelease110ShowsItsWeakenings(t *testing.T) {
 	page := reporttest.ReadPage(t, c.Out)
 	expectText(t, page.Text("answers"), "changed allow_import from off to on")
 	expectNoText(t, page.Text("answers"), cannotShow)
+}
+
+func TestWorstWeakeningComesFirst(t *testing.T) {
+	var w weakenings
+	for _, found := range policysetting.Compare(nil, policysetting.Effective{"browser_days": "90", "officer_approvals": "1"}) {
+		w.add(weakening{Weakening: found, tenant: "acme"})
+	}
+
+	if warnings := w.Warnings(); len(warnings) < 2 || !strings.Contains(warnings[0], "officer_approvals") {
+		t.Errorf("the warnings are %q", warnings)
+	}
 }

@@ -1,6 +1,7 @@
 package policysetting
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +14,19 @@ type Weakening struct {
 	// IsUnclear is true if the values don't show whether the change is weaker or stricter.
 	IsUnclear bool
 	Setting
+}
+
+// WorstFirst orders weakenings by their harm: the grave ones, then the other sure ones, and then the unclear ones.
+func WorstFirst(a, b Weakening) int { return cmp.Compare(a.rank(), b.rank()) }
+
+func (w Weakening) rank() int {
+	switch {
+	case w.IsUnclear:
+		return 2
+	case w.IsGrave:
+		return 0
+	}
+	return 1
 }
 
 // verdict is the direction of one change.

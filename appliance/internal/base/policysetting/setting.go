@@ -38,6 +38,8 @@ type Setting struct {
 	IsSetup bool
 	// IsUsual is true if a new installation has the weaker value.
 	IsUsual bool
+	// IsGrave is true if the weaker value can let somebody take over accounts or the system, or skip the second factor.
+	IsGrave bool
 
 	Access Access
 }

@@ -15,7 +15,7 @@ var tenantSettings = []Setting{
 		Name: "allow_two_step_import", Weaker: IfOn,
 		Risk: "phone numbers and recovery keys can be taken over from another system",
 	},
-	{Name: "open_enrolment", Weaker: IfOn, Risk: "factors can be added without the owner's sign-in"},
+	{Name: "open_enrolment", Weaker: IfOn, IsGrave: true, Risk: "factors can be added without the owner's sign-in"},
 	{Name: "born_protected", Weaker: IfOff, Risk: "new accounts begin without two-factor protection"},
 	{Name: "no_way_back", Weaker: IfOff, Risk: "users can turn two-factor protection off in its first 14 days"},
 	{Name: "excluded_classes", Weaker: IfAdded, Risk: "more classes of accounts can't have two-factor protection"},
@@ -29,16 +29,19 @@ var tenantSettings = []Setting{
 	},
 	// These two can't be turned off any more, but a log can be from before that.
 	{
-		Name: "signed_step_ups", Weaker: IfOff, FormerDefault: Off,
+		Name: "signed_step_ups", Weaker: IfOff, IsGrave: true, FormerDefault: Off,
 		Risk: "any client can use a person's recent sign-in to add a factor to their account",
 	},
 	{
-		Name: "enforce_step_ups", Weaker: IfOff, FormerDefault: Off,
+		Name: "enforce_step_ups", Weaker: IfOff, IsGrave: true, FormerDefault: Off,
 		Risk: "unless each front-end prevents it, a stolen session can remove or resume factors and add app passwords",
 	},
 
 	// Sign-ins
-	{Name: SecondFactor, Weaker: IfOff, Risk: "users who have never had a second factor sign in with their password alone"},
+	{
+		Name: SecondFactor, Weaker: IfOff, IsGrave: true,
+		Risk: "users who have never had a second factor sign in with their password alone",
+	},
 	{Name: "allow_app_passwords", Weaker: IfOn, Risk: "an app password opens its service without a second factor"},
 	{
 		Name: "max_app_passwords", Weaker: IfHigher, Default: 25, Access: OpensNothing,
@@ -112,7 +115,7 @@ var tenantSettings = []Setting{
 	{Name: "passkey_required", Weaker: IfOff, Risk: "codes sign people in again, and codes can be phished"},
 
 	// Password resets, recoveries and removals
-	{Name: "reset_by_code", Weaker: IfOn, Risk: "a stolen phone is enough to reset a password"},
+	{Name: "reset_by_code", Weaker: IfOn, IsGrave: true, Risk: "a stolen phone is enough to reset a password"},
 	{Name: "reset_local_presence", Weaker: IfOff, Risk: "a device can reset a password without being unlocked"},
 	{
 		Name: "allow_web_reset", Weaker: IfOn,
@@ -152,7 +155,7 @@ var tenantSettings = []Setting{
 		Risk: "further websites can have officers approve resets",
 	},
 	{
-		Name: "officer_approvals", Weaker: IfLower, Default: 2, Access: OpensNothing,
+		Name: "officer_approvals", Weaker: IfLower, IsGrave: true, Default: 2, Access: OpensNothing,
 		Risk: "fewer officers must approve a reset. With 1, any one officer can take over any account",
 	},
 	{
@@ -160,7 +163,7 @@ var tenantSettings = []Setting{
 		Risk: "an owner has less time to stop a reset that they didn't ask for",
 	},
 	{
-		Name: "no_reset_wait", Weaker: IfOn, Access: OpensNothing,
+		Name: "no_reset_wait", Weaker: IfOn, IsGrave: true, Access: OpensNothing,
 		Risk: "an owner has no time to stop a reset that they didn't ask for",
 	},
 
@@ -255,7 +258,7 @@ var clusterSettings = []Setting{
 	{Name: LogWitnesses, Weaker: IfRemoved, Risk: "fewer outside witnesses would notice a rewritten log"},
 	{Name: Operators, Weaker: IfAdded, IsSetup: true, Risk: "other people or keys can approve changes of the system"},
 	{
-		Name: OperatorApprovals, Weaker: IfLower, Default: 2,
+		Name: OperatorApprovals, Weaker: IfLower, IsGrave: true, Default: 2,
 		Risk: "fewer operators must approve a change. With 1, any one operator can change everything",
 	},
 }
