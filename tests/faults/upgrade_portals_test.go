@@ -37,6 +37,7 @@ func TestInteropBrowserAlternatesWithTheLastRelease(t *testing.T) {
 		"wrong codes":                 portals.signInAfterWrongCodes,
 		"single sign-on":              portals.signInToApplication,
 		"cancelled single sign-on":    portals.cancelSingleSignOn,
+		"two users at one browser":    portals.takeTurns,
 		"enrolment":                   portals.enrol,
 		"enrolment at an application": portals.enrolAtApplication,
 	}
@@ -265,6 +266,25 @@ func (m *mixedPortals) signInToApplication(t *testing.T) {
 	b.submitForm("/oidc/logout/confirm", url.Values{})
 	m.authorise(b)
 	b.expectText(`action="/oidc/password"`)
+}
+
+// takeTurns has a second user sign in after the first has signed out.
+func (m *mixedPortals) takeTurns(t *testing.T) {
+	b := openSite(t, m.url)
+	for range 2 {
+		p, code := m.addPerson()
+		m.authorise(b)
+		b.submitForm("/oidc/password", newPasswordForm(p.Account))
+		b.submitForm("/step/code", url.Values{"code": {code(0)}})
+		m.redeemCode(b)
+
+		b.readPage(b.client.Get(m.url))
+		b.expectText(p.Account)
+		b.submitForm("/sign-out", url.Values{})
+		if sessions := p.Read(0).Sessions; len(sessions) > 0 {
+			t.Errorf("after the sign-out, the account has the sessions %+v", sessions)
+		}
+	}
 }
 
 func (m *mixedPortals) cancelSingleSignOn(t *testing.T) {

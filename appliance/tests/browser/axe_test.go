@@ -17,6 +17,8 @@ func TestInteropAxeOnSelfService(t *testing.T) { walkSelfService(startChromiumWi
 
 func TestInteropAxeOnJourneys(t *testing.T) { walkJourneys(startChromiumWithAxe(t)) }
 
+func TestInteropAxeOnSharedComputer(t *testing.T) { walkSharedComputer(startChromiumWithAxe(t)) }
+
 func TestInteropAxeOnMyAccount(t *testing.T) { walkMyAccount(startChromiumWithAxe(t)) }
 
 func TestInteropAxeOnWaysToSignIn(t *testing.T) { walkWays(startChromiumWithAxe(t), newBrandedSite(t)) }

@@ -5,6 +5,7 @@ package browser
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +59,7 @@ func walkDesk(c *chromium.Browser) {
 // startWork makes a passkey at the portal, and signs in at the desk with it.
 func (w *deskWalk) startWork(c *chromium.Browser, name string) staffWindow {
 	on := staffWindow{Window: c.NewWindow(), name: name, walk: w}
+	on.DelayRequests()
 	on.Open(w.Site.InviteWithID(name))
 	on.click("#begin-passkey")
 	on.click("#create")
@@ -79,10 +81,15 @@ func (w *deskWalk) startWork(c *chromium.Browser, name string) staffWindow {
 	return on
 }
 
+// click clicks a button twice, and anything else once.
 func (on staffWindow) click(selector string) {
 	on.T.Helper()
 	on.walk.clicks++
-	on.Window.Click(selector)
+	if on.UseElement(selector, "e.tagName") == "BUTTON" {
+		on.DoubleClick(selector)
+	} else {
+		on.Window.Click(selector)
+	}
 }
 
 // see looks at a page on a phone's screen, and then on a desktop's.
@@ -138,12 +145,23 @@ func (w *deskWalk) giveBobAPass() (codes []string) {
 	w.olga.click("#home")
 	w.olga.see("home", "Temporary pass: bob")
 	w.approveFromMails(`Temporary pass, "bob"`)
+	request := w.hal.AwaitScript("location.href")
 	w.hal.click("#reload")
 	w.hal.click("#show")
 	w.hal.see("pass-shown", "only once")
 	codes = strings.Fields(w.hal.Read("#codes"))
 	w.hal.Do(chromedp.Reload())
-	w.hal.see("error", "nothing to show")
+	if again := strings.Fields(w.hal.Read("#codes")); !slices.Equal(again, codes) {
+		w.Site.T.Errorf("a reload turns the pass %q into %q", codes, again)
+	}
+	w.hal.click("#done")
+	w.hal.AwaitElement("#diagnosis")
+	w.hal.Open(request)
+	w.hal.see("request-shown", "was shown once")
+	w.hal.Open(w.URL + "/search?q=INC0012345")
+	w.hal.see("search-ticket", "Requests with this ticket")
+	w.hal.Open(w.URL + "/proposals/none")
+	w.hal.see("error", "no such request")
 	w.hal.click("#home")
 	return codes
 }

@@ -25,6 +25,8 @@ func TestJourneysSurviveReloadBackAndASecondTab(t *testing.T) {
 	c := chromium.Start(t, "fr")
 	laptop := c.NewWindow()
 	w := &historyWalk{Window: laptop, phone: c.NewWindow(), secondTab: new(laptop.NewTab())}
+	w.DelayRequests()
+	w.phone.DelayRequests()
 	w.takeAllJourneys()
 	w.enrolAppAndPasskey()
 }

@@ -12,6 +12,7 @@
 // In reach_test.go, a person with a password and one factor tries to get further than the rules allow.
 // In intruder_test.go, an attacker gets in once, and must have nothing left after each response that we recommend.
 // In intruder_site_test.go, a thief has the session or the key of a site that calls the API itself.
+// In shared_browser_test.go, users take turns at one browser, and must see nothing of each other.
 // bystander_test.go asks the opposite: do uninvolved users still get in after routine events? A new safeguard needs a
 // row in its routineEvents or its lockoutExceptions. slow_parts_test.go does the same for parts that are slow or half work.
 // bystander_owners_test.go has the ways back for an owner without a working factor.

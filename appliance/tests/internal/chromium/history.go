@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/network"
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
@@ -52,6 +53,16 @@ func (w Window) AwaitElement(selector string) {
 func (w Window) DoubleClick(selector string) {
 	w.T.Helper()
 	w.UseElement(selector, `window.isClickDue = true,
-		setTimeout(() => (window.isClickDue = false, e.click(), setTimeout(() => e.click(), 20))), "due"`)
+		setTimeout(() => (window.isClickDue = false, e.click(), setTimeout(() => e.click(), 100))), "due"`)
 	w.AwaitScript(`window.isClickDue ? "" : "clicked"`)
+}
+
+// DelayRequests slows the window's network down, so that the second click of a double click comes before any answer.
+func (w Window) DelayRequests() {
+	w.T.Helper()
+	const milliseconds, unlimited = 150, -1
+	everyRequest := &network.Conditions{Latency: milliseconds, DownloadThroughput: unlimited, UploadThroughput: unlimited}
+	w.Call(network.EmulateNetworkConditionsByRule, network.EmulateNetworkConditionsByRuleParams{
+		MatchedNetworkConditions: []*network.Conditions{everyRequest},
+	})
 }

@@ -43,9 +43,10 @@ type ServedNode struct {
 	*nodetest.Node
 	T                testing.TB
 	Authority        *x509.Certificate
-	Address          string   // for the test's own clients
-	ConnectorAddress string   // for connectors; see Clock.convertRequestTimes
-	FalsePaths       sync.Map // for a path that connectors ask for, the one that a lying node answers
+	Address          string      // for the test's own clients
+	ConnectorAddress string      // for connectors; see Clock.convertRequestTimes
+	FalsePaths       sync.Map    // for a path that connectors ask for, the one that a lying node answers
+	IsDown           atomic.Bool // for connectors
 
 	Admit func(identity string) client.Folder // takes the place of the authority if the node is in a rack
 }
@@ -71,6 +72,9 @@ func StartNode(t testing.TB, c *Clock) *ServedNode {
 	t.Cleanup(handler.Close)
 	n.Address = n.serveAPI(handler)
 	n.ConnectorAddress = n.serveAPI(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if n.IsDown.Load() {
+			panic(http.ErrAbortHandler)
+		}
 		if path, isFalse := n.FalsePaths.Load(r.URL.Path); isFalse {
 			r.URL.Path = path.(string)
 		}
