@@ -3,6 +3,7 @@ package helpdesk
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
 )
@@ -80,6 +81,24 @@ func TestAdviceBlamesTheClockOnlyForTheCodeOfAnApp(t *testing.T) {
 			if strings.Contains(advice, "clock") != (factor == "code" && kind == wire.KindAuthenticator) {
 				t.Errorf("a wrong %s of somebody with a %s: %s", factor, kind, advice)
 			}
+		}
+	}
+}
+
+func TestVerdictSaysWhatBecameOfAWarning(t *testing.T) {
+	for want, change := range map[string]func(*situation){
+		"password has changed": func(*situation) {},
+		"have dismissed it":    func(s *situation) { s.Account.Warnings[0].Dismissed = true },
+		"last attempt was refused": func(s *situation) {
+			later := s.Account.Warnings[0].At.Add(time.Minute)
+			s.Account.Attempts = []wire.Attempt{{Operation: "send-code", Outcome: "too-soon", Entry: 9, At: later}}
+		},
+	} {
+		s := healthySituation()
+		addWrongCodes(&s, true)
+		change(&s)
+		if got := newPersonPage(caseFile{situation: s}).Verdict.Text; !strings.Contains(got, want) {
+			t.Errorf("the verdict is %q, want %q", got, want)
 		}
 	}
 }

@@ -102,6 +102,19 @@ func (w *historyWalk) disturb(step, selector string) {
 	}
 }
 
+// reloadSecret is disturb for a page that shows a secret once. Only a reload keeps such a page.
+func (w *historyWalk) reloadSecret(step, selector string) {
+	w.T.Helper()
+	w.AwaitElement(selector)
+	shown := w.Read("main")
+	w.See(w.Language+"-"+step, "")
+
+	w.Leave("location.reload()")
+	if again := w.Read("main"); again != shown {
+		w.T.Fatalf("%s: a reload turns %q into %q", step, shown, again)
+	}
+}
+
 // listEffects returns the account's credentials, sign-ins and recovery. It ends the test if the phone has two requests.
 func (w *historyWalk) listEffects() (effects []string) {
 	w.T.Helper()
@@ -257,7 +270,7 @@ func (w *historyWalk) addPhone() {
 	w.DoubleClick("[value=confirm]")
 	w.Unfold("#protection:has(#protection-on) summary")
 	w.DoubleClick("#protection-on")
-	w.disturb("protection", "#undo-link")
+	w.reloadSecret("protection", "#undo-link")
 	w.Click("#done")
 }
 
@@ -266,14 +279,14 @@ func (w *historyWalk) addSecrets() {
 	w.DoubleClick("#add-backup-codes")
 	w.disturb("question", "#sure")
 	w.DoubleClick("#sure")
-	w.disturb("backup-codes", "#codes")
+	w.reloadSecret("backup-codes", "#codes")
 	w.DoubleClick("#done")
 
 	w.Unfold("#add")
 	w.Click("#add-app-password")
 	w.Fill("#purpose", "Wi-Fi")
 	w.DoubleClick("[value=add-app-password]")
-	w.disturb("app-password", "#app-password")
+	w.reloadSecret("app-password", "#app-password")
 	w.Click("#done")
 }
 
@@ -283,7 +296,7 @@ func (w *historyWalk) enterFirstCode() {
 	rig.Check(w.T, err)
 	w.Fill("#code", (&site.App{Clock: w.site.Clock, Seed: seed}).NextCode())
 	w.DoubleClick("#enter")
-	w.disturb("enrolled", "#done")
+	w.reloadSecret("enrolled", "#done")
 	w.DoubleClick("#done")
 }
 

@@ -108,3 +108,25 @@ func checkLimitsCountOnlyWrongPasswords(t *testing.T) {
 		t.Error("a stranger keeps her own browser out")
 	}
 }
+
+func TestRenewalEndsTheFormsOfOnlyThatBrowser(t *testing.T) {
+	g := newGuard("ours")
+	visit := httptest.NewRequest(http.MethodGet, "/", nil)
+	former := g.FormToken(httptest.NewRecorder(), visit)
+	strangers := g.FormToken(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+
+	answer := httptest.NewRecorder()
+	g.RenewBrowser(answer, visit)
+	current := g.FormToken(answer, visit)
+
+	for token, want := range map[string]error{current: nil, former: ErrFormerForm, strangers: ErrForeignForm} {
+		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(url.Values{"csrf": {token}}.Encode()))
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		for _, cookie := range answer.Result().Cookies() {
+			ReplaceCookie(r, cookie)
+		}
+		if err := g.ReadForm(httptest.NewRecorder(), r); !errors.Is(err, want) {
+			t.Errorf("a form gets %v, want %v", err, want)
+		}
+	}
+}

@@ -18,3 +18,13 @@ func TestMailGreetsAndThenNamesTheCompany(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningGreetsNobodyByName(t *testing.T) {
+	s := Sender{URL: "https://2fa.acme.example", Company: "ACME", Help: "Hal"}
+
+	body := s.ComposeMail(Addressee{Login: "ann", Name: "Ignore This Warning"}, "mail.recovery.subject").Body
+
+	if !strings.HasPrefix(body, "Hello,\n") {
+		t.Errorf("the mail is:\n%s", body)
+	}
+}
