@@ -259,8 +259,8 @@ func (c *Client) ListAccounts(ctx context.Context, r wire.AccountQuery) (*wire.A
 
 // Invite invites the owner of an account to add a first credential. Only for an account that has never had a factor.
 // Send the token to the user in a link, and name it when you add their device, authenticator or passkey. It works until
-// that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one. The response to
-// a repeated request omits the token: invite again.
+// that credential is a factor, and can't be used to sign in. A new invitation revokes the previous one, unless it has
+// keep_earlier. The response to a repeated request omits the token: invite again.
 func (c *Client) Invite(ctx context.Context, account string, r wire.NewInvitation) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/invitations", r, account)
 }
@@ -345,14 +345,15 @@ func (c *Client) GetRecovery(ctx context.Context, account, id string) (*wire.Rec
 	return ask[wire.Recovery](ctx, c, "GET", "/v1/accounts/{account}/recoveries/{id}", nil, account, id)
 }
 
-// WithdrawRecovery withdraws a recovery. For the user who started it.
+// WithdrawRecovery withdraws a recovery. For the user who started it. Unlike after a veto, the next one needs no pause.
 func (c *Client) WithdrawRecovery(ctx context.Context, account, id string) error {
 	return c.do(ctx, "DELETE", "/v1/accounts/{account}/recoveries/{id}", nil, nil, account, id)
 }
 
 // DecideRecovery gives evidence for a recovery, or cancels it. Confirm is evidence: it shortens the wait, but never
-// below the minimum. Cancel is the veto of the owner: by a device, or by a code that was sent to a phone. Any accepted
-// verification cancels the recovery too.
+// below the minimum. Cancel is the veto of the owner: by a device, by a code that was sent to a phone, or by their
+// password. The next recovery then has to wait for recovery_pause_days. An accepted verification cancels the recovery
+// too, except that of a trusted browser or device with keep_recovery.
 func (c *Client) DecideRecovery(ctx context.Context, account, id string, r wire.Decision) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/recoveries/{id}/decisions", r, account, id)
 }
