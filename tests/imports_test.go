@@ -163,7 +163,7 @@ var direct = []rule{
 	},
 	{"hsm/message", worldly, nil, "a message is its parts"},
 	{"hsm/otp", worldly, nil, "the arithmetic is pure"},
-	{"cluster/text", worldly, nil, "a parser is pure"},
+	{"cluster/text", worldly, []string{"sync"}, "a parser is pure, though it compiles a pattern only once"},
 	{groupsFolder + "admin/tabular", worldly, nil, "a parser is pure"},
 	{groupsFolder + "admin/tokenfile", worldly, nil, "a parser is pure"},
 	{

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"regexp"
 	"slices"
 
 	"filippo.io/torchwood"
@@ -14,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/text"
 )
 
 // firstTree is the name of the tree of a log that was never given one.
@@ -106,7 +106,7 @@ func (l *ledger) decode(edge, record []byte) error {
 // isValidTreeName is the rule for names of trees: they are parts of paths, and of origins.
 func isValidTreeName(name string) bool { return treeNamePattern.MatchString(name) }
 
-var treeNamePattern = regexp.MustCompile(`^[a-zA-Z0-9-][a-zA-Z0-9.-]{0,63}$`)
+var treeNamePattern = text.NewPattern(`^[a-zA-Z0-9-][a-zA-Z0-9.-]{0,63}$`)
 
 // appendEntries puts a command's entries into the log. It passes each entry to keep, which must copy it. It returns the first
 // index, or -1 if there are no entries.

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -15,6 +14,7 @@ import (
 
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/pebbles"
+	"strongroom.internal/cluster/text"
 )
 
 // checkStateAndOpenLog opens Raft's log if it continues the state without a gap. Call it before the state is opened for
@@ -101,7 +101,7 @@ func readAppliedIndex(cfg *Config, dir string) (uint64, error) {
 	return m.at.index, cmp.Or(err, db.Close())
 }
 
-var tableName = regexp.MustCompile(`\d{6,}\.sst`)
+var tableName = text.NewPattern(`\d{6,}\.sst`)
 
 // findDamagedTable returns the path of the table that an error of Pebble is about, or "".
 func findDamagedTable(dir string, err error) string {
@@ -114,7 +114,7 @@ func findDamagedTable(dir string, err error) string {
 	return ""
 }
 
-var stateDirName = regexp.MustCompile(`^\d{6,}$`)
+var stateDirName = text.NewPattern(`^\d{6,}$`)
 
 // repairCurrentFile rewrites an unreadable currentFile if there is only one state that it can have named.
 func repairCurrentFile(root string) (dir string, _ error) {

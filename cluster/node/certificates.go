@@ -14,10 +14,10 @@ import (
 	"net"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"time"
 
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
 )
 
@@ -46,9 +46,9 @@ const NameRule = "must be 1 to 64 characters from a-z, 0-9, dot, hyphen and unde
 func ValidName(s string) bool { return namePattern.MatchString(s) }
 
 var (
-	namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+	namePattern = text.NewPattern(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 	// nodeIDPattern is the engine's rule for node ids.
-	nodeIDPattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	nodeIDPattern = text.NewPattern(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
 const nodeIDRule = "must be 1 to 63 lower-case letters, digits and inner hyphens"

@@ -1,5 +1,5 @@
 // Package text decodes text as editors and shells save it. It is pure, and it is here because the log's verifier needs
-// it as well as the programs of the appliance.
+// it as well as the programs of the appliance. For the same reason, it has their regular expressions' type.
 //
 // Text is UTF-8, or UTF-16 with a byte-order mark. No other encoding is guessed. A value that isn't valid UTF-8 is
 // refused where it is used, and does no harm in a comment or in a column that isn't read.

@@ -2,11 +2,11 @@ package auditreport
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/text"
 )
 
 const notRecorded = "not recorded"
@@ -216,8 +216,8 @@ func (e *event) describeRow() {
 }
 
 var (
-	finalApprovalPattern = regexp.MustCompile(`(?:^|; )approved by \["(.*)"\]`)
-	authorityPattern     = regexp.MustCompile(`(?:^|, )` + audit.DetailProposal + `([a-z2-7]{16}), ` + audit.DetailProposer + `([^, ]*), ` +
+	finalApprovalPattern = text.NewPattern(`(?:^|; )approved by \["(.*)"\]`)
+	authorityPattern     = text.NewPattern(`(?:^|, )` + audit.DetailProposal + `([a-z2-7]{16}), ` + audit.DetailProposer + `([^, ]*), ` +
 		audit.DetailApprovers + `([^,"]*)(?:, ` + staffDetail + `\w+)?$`)
 )
 

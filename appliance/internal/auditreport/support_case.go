@@ -2,16 +2,16 @@ package auditreport
 
 import (
 	"cmp"
-	"regexp"
 
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/text"
 )
 
 // supportCase is what the proposer of a change has told its officers about the call. Each field can be empty.
 type supportCase struct{ ticketNumber, callerCheck string }
 
 // supportCasePattern matches the end of a detail from which the authority was cut off.
-var supportCasePattern = regexp.MustCompile(`(?:(?:^|, )` + audit.DetailTicketNumber + `([#A-Z0-9._/-]+))?` +
+var supportCasePattern = text.NewPattern(`(?:(?:^|, )` + audit.DetailTicketNumber + `([#A-Z0-9._/-]+))?` +
 	`(?:(?:^|, )` + audit.DetailCallerCheck + `([a-z-]+))?$`)
 
 // cutSupportCase takes the support case off the end of a detail from which the authority was cut off.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/text"
 )
 
 // The ranks of problems, from the worst to the mildest.
@@ -173,7 +173,7 @@ func (o *connection) sayProblems(s *clusterStatus) {
 }
 
 // nodeDetails matches what differs between the reports of one problem: numbers, times, addresses and paths.
-var nodeDetails = regexp.MustCompile(`\S*[\d/]\S*`)
+var nodeDetails = text.NewPattern(`\S*[\d/]\S*`)
 
 func textWithoutNode(t wire.Trouble) string { return strings.TrimPrefix(t.Text, "node "+t.Node+": ") }
 

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +22,7 @@ import (
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
+	"strongroom.internal/cluster/text"
 )
 
 func newConsoleCommand(o *connection) *cobra.Command {
@@ -121,7 +121,7 @@ type verificationCounts struct {
 	Buckets  map[string]float64 `json:"buckets"` // how many took at most so many seconds
 }
 
-var verificationMetric = regexp.MustCompile(`^strongroom_api_request(?:s_total|_seconds_bucket)\{.*\b(outcome|le)="([^"]+)".*\} ([0-9.e+]+)\n`)
+var verificationMetric = text.NewPattern(`^strongroom_api_request(?:s_total|_seconds_bucket)\{.*\b(outcome|le)="([^"]+)".*\} ([0-9.e+]+)\n`)
 
 func parseVerificationMetrics(metrics []byte) *verificationCounts {
 	v := &verificationCounts{map[string]float64{}, map[string]float64{}}

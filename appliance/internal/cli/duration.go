@@ -2,9 +2,10 @@ package cli
 
 import (
 	"errors"
-	"regexp"
 	"strconv"
 	"time"
+
+	"strongroom.internal/cluster/text"
 )
 
 // longDuration is the value of a flag that also takes days.
@@ -31,7 +32,7 @@ func (d *longDuration) String() string {
 func (*longDuration) Type() string { return "duration" }
 
 // wholeDays has few enough digits for a time.Duration.
-var wholeDays = regexp.MustCompile(`^[+-]?\d{1,5}d$`)
+var wholeDays = text.NewPattern(`^[+-]?\d{1,5}d$`)
 
 // parseDuration reads what time.ParseDuration does, or whole days of 24 hours.
 func parseDuration(text string) (time.Duration, error) {

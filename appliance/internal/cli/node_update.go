@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +10,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/text"
 )
 
 func newNodeUpdateCommand(o *connection) *cobra.Command {
@@ -42,7 +42,7 @@ have approved it, each node fetches them, compares their hashes, and restarts wh
 	return c
 }
 
-var imageChecksums = regexp.MustCompile(`^\s*([0-9a-f]{64})\s+\*?strongroom_([0-9.]+)\.efi\s+([0-9a-f]{64})\s+\*?strongroom_([0-9.]+)\.root\s*$`)
+var imageChecksums = text.NewPattern(`^\s*([0-9a-f]{64})\s+\*?strongroom_([0-9.]+)\.efi\s+([0-9a-f]{64})\s+\*?strongroom_([0-9.]+)\.root\s*$`)
 
 func parseImageChecksums(text []byte) (machine.Image, error) {
 	found := imageChecksums.FindStringSubmatch(string(text))

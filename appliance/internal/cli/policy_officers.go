@@ -2,17 +2,18 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"strongroom.internal/cluster/text"
 )
 
 var (
 	// keyWithComment matches an entry of officers that has reached the comment of a key.
-	keyWithComment = regexp.MustCompile(` AAAA\S+[ \t]+\S`)
-	partOfEntry    = regexp.MustCompile(`AAAA|account=|\b(ssh-(ed25519|rsa)|ecdsa-sha2)`)
+	keyWithComment = text.NewPattern(` AAAA\S+[ \t]+\S`)
+	partOfEntry    = text.NewPattern(`AAAA|account=|\b(ssh-(ed25519|rsa)|ecdsa-sha2)`)
 	// nameWithoutKey matches what is left of an entry if `$(cat FILE)` has failed or was forgotten.
-	nameWithoutKey = regexp.MustCompile(`^\s*[\w.-]+ +(\S*(\.pub|/)\S*)?$|^$`)
+	nameWithoutKey = text.NewPattern(`^\s*[\w.-]+ +(\S*(\.pub|/)\S*)?$|^$`)
 )
 
 // splitOfficers splits the value of officers= at its commas, except at those in the comment of a key. Where a comma could be of

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -12,6 +11,7 @@ import (
 	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/cluster/text"
 )
 
 func newTenantCommand(o *connection) *cobra.Command {
@@ -125,7 +125,7 @@ hardware signs them. To see the queue, run strongroom tenant get.`,
 }
 
 // webhookChange finds the destination in a proposal's text, and the old and the new URL without their queries.
-var webhookChange = regexp.MustCompile(`\nact: set-webhook\n.*\ndestination: (\w+)\nurl: "([^"?]+).* -> "([^"?]+)`)
+var webhookChange = text.NewPattern(`\nact: set-webhook\n.*\ndestination: (\w+)\nurl: "([^"?]+).* -> "([^"?]+)`)
 
 // warnOfDisplacedWebhook warns a signer if the proposal takes the notices away from another receiver.
 func (o *connection) warnOfDisplacedWebhook(p *wire.Proposal) {

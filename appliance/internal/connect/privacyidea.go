@@ -5,13 +5,13 @@ import (
 	"crypto/sha256"
 	_ "embed"
 	"net/netip"
-	"regexp"
 	"slices"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/connect/privacyidea"
+	"strongroom.internal/cluster/text"
 )
 
 //go:embed privacyidea.example.toml
@@ -81,7 +81,7 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 }
 
 // pathSecretPattern matches the secrets that pass through every plugin's URL unchanged.
-var pathSecretPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+var pathSecretPattern = text.NewPattern(`^[A-Za-z0-9_-]+$`)
 
 func (s pluginSettings) newClient(report config.Report, others []privacyidea.Client) privacyidea.Client {
 	c := privacyidea.Client{Service: s.Service, DoubleEncoded: s.DoubleEncoded, NameRules: typed.NameRules(s.nameSettings)}

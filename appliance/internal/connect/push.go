@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/portal/push"
+	"strongroom.internal/cluster/text"
 )
 
 // pushSettings is the portal's table [push].
@@ -68,7 +68,7 @@ func (s *pushSettings) newSender(file config.Report, portalURL string) *push.Sen
 	return sender
 }
 
-var contactPattern = regexp.MustCompile(`^(mailto:[^\s<>@]{1,64}@|https://)[^\s<>@/][^\s<>@]{0,252}$`)
+var contactPattern = text.NewPattern(`^(mailto:[^\s<>@]{1,64}@|https://)[^\s<>@/][^\s<>@]{0,252}$`)
 
 // chooseContact returns the subject of the VAPID tokens: RFC 8292, Section 2.1.
 func (s *pushSettings) chooseContact(portalURL string) (string, error) {

@@ -7,13 +7,13 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/platform"
+	"strongroom.internal/cluster/text"
 )
 
 // serviceUser is the user as whom the package runs a connector.
@@ -53,7 +53,7 @@ func (k Connector) checkServiceAccess(path string) error {
 }
 
 // inputKey matches the settings that name a file or a folder which a connector reads.
-var inputKey = regexp.MustCompile(`_file$|_dir$|credentials$|^syslog_(authority|certificate|key)$`)
+var inputKey = text.NewPattern(`_file$|_dir$|credentials$|^syslog_(authority|certificate|key)$`)
 
 // checkConfig looks at a configuration, and at the files that it names. The path must be absolute.
 func (u serviceUser) checkConfig(path string) error {

@@ -3,13 +3,13 @@ package connect
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
 )
 
@@ -38,7 +38,7 @@ type serviceSettings struct {
 }
 
 // serviceIDPattern is what the API takes as the id of a service.
-var serviceIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+var serviceIDPattern = text.NewPattern(`^[A-Za-z0-9._-]{1,64}$`)
 
 func (s serviceSettings) checkService() error {
 	if !serviceIDPattern.MatchString(s.Service) {

@@ -18,6 +18,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect/sms"
+	"strongroom.internal/cluster/text"
 )
 
 //go:embed sms.example.toml
@@ -158,7 +159,7 @@ func readSMS(path string, log hclog.Logger) (*smsConfig, error) {
 	return c, nil
 }
 
-var providerNamePattern = regexp.MustCompile(`^[\w-]{1,32}$`)
+var providerNamePattern = text.NewPattern(`^[\w-]{1,32}$`)
 
 func (s providerSettings) newProvider(report config.Report) *sms.Provider {
 	p := &sms.Provider{Name: s.Name, User: s.User, Requests: map[string]sms.Request{}}

@@ -2,7 +2,6 @@ package portal
 
 import (
 	"net/http"
-	"regexp"
 	"strings"
 	"unicode"
 
@@ -10,6 +9,7 @@ import (
 
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/text"
 )
 
 // phoneNumbers checks the numbers that people type, and explains why one is refused.
@@ -19,7 +19,7 @@ type phoneNumbers struct {
 	CanReachPhone func(number string) bool
 }
 
-var phoneNumberPattern = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
+var phoneNumberPattern = text.NewPattern(`^\+[1-9][0-9]{6,14}$`)
 
 // normalisePhoneNumber takes out what people and address books put around the digits of a phone number. It reads a leading 00 as +, and
 // drops a trunk prefix after the country code, as in +41 079.

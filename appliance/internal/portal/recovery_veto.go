@@ -3,7 +3,6 @@ package portal
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"strongroom.internal/api/client"
@@ -13,6 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/people/letters"
 	"strongroom.internal/appliance/internal/people/texts"
 	"strongroom.internal/appliance/internal/people/web"
+	"strongroom.internal/cluster/text"
 )
 
 // vetoFlow lets an account's owner stop a change that waits.
@@ -55,7 +55,7 @@ func newVetoView(r *http.Request) view {
 	return view{Page: "veto", Title: "veto.title", Data: r.PostForm.Get("user")}
 }
 
-var textedTokenPattern = regexp.MustCompile(`\b[a-z2-7]{32}\b`)
+var textedTokenPattern = text.NewPattern(`\b[a-z2-7]{32}\b`)
 
 // findTextedToken finds the token in a text message, or one that was typed in groups. It is empty if there is none.
 func findTextedToken(text string) string {

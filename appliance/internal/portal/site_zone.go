@@ -2,10 +2,11 @@ package portal
 
 import (
 	"net/http"
-	"regexp"
 	"sync"
 	"time"
 	_ "time/tzdata" // a container may have no zone files
+
+	"strongroom.internal/cluster/text"
 )
 
 // zoneCookie has the browser's time zone, such as Europe/Zurich. The script of each page sets it.
@@ -13,7 +14,7 @@ const zoneCookie = "zone"
 
 var (
 	// zoneNamePattern gives each zone one spelling, which bounds loadedZones.
-	zoneNamePattern = regexp.MustCompile(`^[A-Z][\w+-]{0,31}(/[A-Z][\w+-]{0,31}){0,2}$`)
+	zoneNamePattern = text.NewPattern(`^[A-Z][\w+-]{0,31}(/[A-Z][\w+-]{0,31}){0,2}$`)
 	loadedZones     sync.Map // by name
 )
 

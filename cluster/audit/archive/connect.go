@@ -7,13 +7,14 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/cockroachdb/cockroach-go/v2/crdb"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"strongroom.internal/cluster/text"
 )
 
 // ErrPassword: a password is in the connection string, or in PGPASSWORD.
@@ -73,7 +74,7 @@ func isLocal(host string) bool {
 	return strings.HasPrefix(host, "/") || strings.HasPrefix(host, "@") || host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-var passwordKey = regexp.MustCompile(`(?i)(^|[\s'])(ssl)?password\s*=`)
+var passwordKey = text.NewPattern(`(?i)(^|[\s'])(ssl)?password\s*=`)
 
 // hasPassword errs on the side of seeing one.
 func hasPassword(s string) bool {

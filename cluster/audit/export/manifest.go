@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/text"
 )
 
 const (
@@ -125,8 +125,8 @@ func parseManifest(b []byte) (*Manifest, error) {
 
 var (
 	// Names become folders on any system, so nothing in them may mean something there.
-	treeNames    = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
-	trustDomains = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,254}$`)
+	treeNames    = text.NewPattern(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+	trustDomains = text.NewPattern(`^[a-z0-9][a-z0-9._-]{0,254}$`)
 )
 
 // validate says what can't be, whatever else the export holds. Its messages begin with the member they are about.

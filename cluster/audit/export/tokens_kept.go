@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"strongroom.internal/cluster/audit"
@@ -25,7 +24,7 @@ type keptToken struct {
 }
 
 // compactJWT matches a token, or what is left of it. `{"` begins with eyJ in base64.
-var compactJWT = regexp.MustCompile(`eyJ[\w-]{12,}(?:\.[\w-]*){0,2}`)
+var compactJWT = text.NewPattern(`eyJ[\w-]{12,}(?:\.[\w-]*){0,2}`)
 
 // readKeptTokens finds the tokens anywhere in a text, such as a list, a table or an application's log. Repeated ones count once.
 func readKeptTokens(path string) (tokens []*keptToken, _ error) {

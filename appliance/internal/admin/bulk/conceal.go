@@ -5,13 +5,13 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -38,9 +38,9 @@ func hideIfSecret(s string) string {
 }
 
 var (
-	base32Seed = regexp.MustCompile(`^([A-Z2-7]{16}|[A-Z2-7]{26,}|[a-z2-7]{26,})=*$`)
-	longSeed   = regexp.MustCompile(`[A-Z2-7]{24}|[a-z2-7]{26}|[0-9a-fA-F]{34}`) // also a part of a text
-	hexSeed    = regexp.MustCompile(`^([0-9a-fA-F]{40}|[0-9a-fA-F]{64,})$`)
+	base32Seed = text.NewPattern(`^([A-Z2-7]{16}|[A-Z2-7]{26,}|[a-z2-7]{26,})=*$`)
+	longSeed   = text.NewPattern(`[A-Z2-7]{24}|[a-z2-7]{26}|[0-9a-fA-F]{34}`) // also a part of a text
+	hexSeed    = text.NewPattern(`^([0-9a-fA-F]{40}|[0-9a-fA-F]{64,})$`)
 )
 
 // looksLikeSeed reports whether a whole text is written as seeds are, and as hardly any name is.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -15,6 +14,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
+	"strongroom.internal/cluster/text"
 )
 
 // checkAccountName applies the API's rule for names.
@@ -45,16 +45,16 @@ func parseAccountCell(cell string) (string, error) {
 }
 
 var (
-	distinguishedName = regexp.MustCompile(`(?i)^(cn|uid|ou|dc|sn|mail)\s*=`)
-	commonName        = regexp.MustCompile(`(?i)^(?:cn|uid)=([^,=\\]+)$`)
-	spreadsheetNumber = regexp.MustCompile(`^\d+[.,]00?$|^\d{1,3}(,\d{3})+$`)
-	mojibake          = regexp.MustCompile("[ÃÂ][\u00a0-\u00bfŸ–œ„]")
-	spreadsheetDate   = regexp.MustCompile(`^(19|20)\d\d-[01]\d-[0-3]\d( |$)|^[0-3]?\d[./][0-3]?\d[./](19|20)?\d\d$|^\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(-\d\d)?$`)
-	countLine         = regexp.MustCompile(`(?i)^\(?\d+ \(?(rows?|users?|accounts?|entries|records?|items?|people|results?|employees|zeilen?|benutzer|einträge)\b|` +
+	distinguishedName = text.NewPattern(`(?i)^(cn|uid|ou|dc|sn|mail)\s*=`)
+	commonName        = text.NewPattern(`(?i)^(?:cn|uid)=([^,=\\]+)$`)
+	spreadsheetNumber = text.NewPattern(`^\d+[.,]00?$|^\d{1,3}(,\d{3})+$`)
+	mojibake          = text.NewPattern("[ÃÂ][\u00a0-\u00bfŸ–œ„]")
+	spreadsheetDate   = text.NewPattern(`^(19|20)\d\d-[01]\d-[0-3]\d( |$)|^[0-3]?\d[./][0-3]?\d[./](19|20)?\d\d$|^\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(-\d\d)?$`)
+	countLine         = text.NewPattern(`(?i)^\(?\d+ \(?(rows?|users?|accounts?|entries|records?|items?|people|results?|employees|zeilen?|benutzer|einträge)\b|` +
 		`^((grand |sub)?total|sum|count|summe|gesamt|gesamtergebnis|anzahl)([ :=]+\d.*|:)?$`)
-	programOutput = regexp.MustCompile(`(?i):( |$)|^@\{|^(mailto|smtp):|<.*@.*>|^PS [A-Z]:\\|^X'[0-9a-f]+'$`)
+	programOutput = text.NewPattern(`(?i):( |$)|^@\{|^(mailto|smtp):|<.*@.*>|^PS [A-Z]:\\|^X'[0-9a-f]+'$`)
 	// layoutMark matches bullets, numbering, Markdown, the lines of a box, and columns between spaces or colons.
-	layoutMark = regexp.MustCompile(`^([-*+>–]|\d+[.)]) |^[•◦▪·\x60]|^\*.*\*$|\]\(|[─-╿]|\S  +\S|:\d+:\d+:`)
+	layoutMark = text.NewPattern(`^([-*+>–]|\d+[.)]) |^[•◦▪·\x60]|^\*.*\*$|\]\(|[─-╿]|\S  +\S|:\d+:\d+:`)
 )
 
 // AsWrittenAdvice ends a message about a name that is in doubt.

@@ -3,22 +3,22 @@ package bulk
 import (
 	"bytes"
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/cluster/text"
 )
 
 var (
 	// foreignToLogins matches the first character that a login or an address hardly ever has in that place.
-	foreignToLogins = regexp.MustCompile(`^[.@+'-]|[^\pL\pM\pN._@+'’#-]|[.@]$`)
+	foreignToLogins = text.NewPattern(`^[.@+'-]|[^\pL\pM\pN._@+'’#-]|[.@]$`)
 	// personsName matches Ann Berg and Ann van Berg.
-	personsName = regexp.MustCompile(`^[\p{Lu}\p{Lo}][\pL'.,-]*(( (v[ao]n|de[lnr]?|d[aiu]|l[ae]))* ` +
+	personsName = text.NewPattern(`^[\p{Lu}\p{Lo}][\pL'.,-]*(( (v[ao]n|de[lnr]?|d[aiu]|l[ae]))* ` +
 		`[\p{Lu}\p{Lo}][\pL'.-]*)*$`)
-	innerCapital = regexp.MustCompile(`^\S+\p{Lu}\S*$`)
-	underline    = regexp.MustCompile(`^\s*[-=]{2,}\s*$`)
+	innerCapital = text.NewPattern(`^\S+\p{Lu}\S*$`)
+	underline    = text.NewPattern(`^\s*[-=]{2,}\s*$`)
 )
 
 // otherColumnNames are headers that are read as no column, and that hardly anybody has as a name.

@@ -3,11 +3,11 @@ package bulk
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/cluster/text"
 )
 
 // The names of the columns of a list of accounts.
@@ -23,14 +23,14 @@ var (
 
 var (
 	// alignedColumns matches the rule under several columns of PowerShell's Format-Table, sqlcmd and the like.
-	alignedColumns = regexp.MustCompile(`(?m)^ *-{2,} +-{2,}[- ]*$`)
+	alignedColumns = text.NewPattern(`(?m)^ *-{2,} +-{2,}[- ]*$`)
 	// propertyList matches a line of PowerShell's Format-List.
-	propertyList = regexp.MustCompile(`(?im)^(sAMAccountName|UserPrincipalName|DistinguishedName|Name) +: `)
+	propertyList = text.NewPattern(`(?im)^(sAMAccountName|UserPrincipalName|DistinguishedName|Name) +: `)
 	// lengthsOfNames matches what Export-Csv makes of plain strings.
-	lengthsOfNames = regexp.MustCompile(`^(#TYPE System.String\n)?"Length"\n`)
+	lengthsOfNames = text.NewPattern(`^(#TYPE System.String\n)?"Length"\n`)
 	// yamlRecord matches the first field of an item in a list of YAML.
-	yamlRecord = regexp.MustCompile(`(?m)^ *- +\w+: `)
-	jsonOrXML  = regexp.MustCompile(`^\s*(\[\s*[{"\]]|\{\s*"|<[?!a-zA-Z][^@>]*>)`)
+	yamlRecord = text.NewPattern(`(?m)^ *- +\w+: `)
+	jsonOrXML  = text.NewPattern(`^\s*(\[\s*[{"\]]|\{\s*"|<[?!a-zA-Z][^@>]*>)`)
 )
 
 // findListTable finds the header of a list of accounts. A list of one column needs none.

@@ -1,10 +1,10 @@
 package bulk
 
 import (
-	"regexp"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
+	"strongroom.internal/cluster/text"
 )
 
 // phoneUse is what a table says about a number in its other columns.
@@ -18,8 +18,8 @@ const (
 
 // The names of columns, as tabular.Row.Unread gives them. A digit at the end ties one to a numbered phone.
 var (
-	phoneTypeName = regexp.MustCompile(`(type|typ|kind|art|category|platform|method|channel)([1-9]?)$`)
-	smsSwitchName = regexp.MustCompile(`^(can|is|use)?(sms|text)(enabled|capable|allowed)?([1-9]?)$`)
+	phoneTypeName = text.NewPattern(`(type|typ|kind|art|category|platform|method|channel)([1-9]?)$`)
+	smsSwitchName = text.NewPattern(`^(can|is|use)?(sms|text)(enabled|capable|allowed)?([1-9]?)$`)
 )
 
 var (

@@ -2,10 +2,10 @@ package company
 
 import (
 	"errors"
-	"regexp"
 
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/cluster/text"
 )
 
 func checkTenant(name string) error {
@@ -16,7 +16,7 @@ func checkTenant(name string) error {
 }
 
 // serverPattern matches no option of ssh, and nothing that a shell would interpret in the commands that apply prints.
-var serverPattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@:/-]*$`)
+var serverPattern = text.NewPattern(`^[A-Za-z0-9_][A-Za-z0-9_.@:/-]*$`)
 
 func checkServer(name string) error {
 	if !serverPattern.MatchString(name) {

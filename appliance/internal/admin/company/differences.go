@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // describeDifferences has one line for each setting in which two tables differ.
@@ -32,8 +33,8 @@ func describeDifferences(present, wanted table) (lines []string) {
 
 // A configuration that somebody has written can have a password in a URL, or a token in a request to an SMS provider.
 var (
-	passwordInURL    = regexp.MustCompile(`(://[^/\s:@"]*:)[^/\s"{]+@`)
-	providerTemplate = regexp.MustCompile(`^providers\[.*\]\.(text|voice)\.`)
+	passwordInURL    = text.NewPattern(`(://[^/\s:@"]*:)[^/\s"{]+@`)
+	providerTemplate = text.NewPattern(`^providers\[.*\]\.(text|voice)\.`)
 )
 
 func hidePasswords(text string) string { return passwordInURL.ReplaceAllString(text, "$1(redacted)@") }

@@ -3,12 +3,13 @@ package company
 import (
 	"crypto/sha256"
 	"fmt"
-	"regexp"
+
+	"strongroom.internal/cluster/text"
 )
 
 // headerPattern matches the first two lines of a configuration that apply has written. They have the digest of the rest.
 // Servers may also have files from the command `connect setup` of releases up to 1.11.
-var headerPattern = regexp.MustCompile(`^# Written by strongroom connect (?:setup|apply) \(([0-9a-f]+)\)\..*\n.*\n`)
+var headerPattern = text.NewPattern(`^# Written by strongroom connect (?:setup|apply) \(([0-9a-f]+)\)\..*\n.*\n`)
 
 func digestOf(text string) string {
 	sum := sha256.Sum256([]byte(text))

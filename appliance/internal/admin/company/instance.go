@@ -2,11 +2,11 @@ package company
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/cluster/text"
 )
 
 // instance is one connector on one server.
@@ -120,7 +120,7 @@ func (all instances) listEntrances() instances {
 	return slices.Concat(all.of(portalPart), all.of(radiusPart))
 }
 
-var notInClientNames = regexp.MustCompile(`[^a-z0-9._-]`)
+var notInClientNames = text.NewPattern(`[^a-z0-9._-]`)
 
 // nameClient uses the server's name, so that a second server of a kind doesn't end the key of the first. Clones of one machine
 // differ only in their addresses.

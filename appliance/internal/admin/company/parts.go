@@ -2,10 +2,10 @@ package company
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/cluster/text"
 )
 
 // part is a connector that the company's file can have.
@@ -105,7 +105,7 @@ func addDeskDefaults(settings table, portalURL string) {
 	setDefault(settings, "portal_url", portalURL)
 }
 
-var notInFileNames = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+var notInFileNames = text.NewPattern(`[^A-Za-z0-9_-]`)
 
 func addRadiusDefaults(settings table, _ string) {
 	for _, gateway := range listAt[table](settings, "clients") {

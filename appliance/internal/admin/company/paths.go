@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // A setting that is a path names one of three things:
@@ -18,12 +18,12 @@ import (
 //   - an attachment: a public file beside the company's file, which apply copies.
 //   - anything else on the server, such as a TLS key, or whatever has an absolute path. Apply leaves that alone.
 var (
-	pathKey       = regexp.MustCompile(`(^|_)(file|dir|credentials)$|^syslog_(authority|certificate|key)$`)
-	secretKey     = regexp.MustCompile(`(secret|password|^key|^token|^token_keys|^service_account)_file$`)
-	secretName    = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,100}\.(secret|password|pem|json)$`)
-	attachmentKey = regexp.MustCompile(`^((ca|logo|keys|log_policy)_file|texts_dir|syslog_authority)$`)
+	pathKey       = text.NewPattern(`(^|_)(file|dir|credentials)$|^syslog_(authority|certificate|key)$`)
+	secretKey     = text.NewPattern(`(secret|password|^key|^token|^token_keys|^service_account)_file$`)
+	secretName    = text.NewPattern(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,100}\.(secret|password|pem|json)$`)
+	attachmentKey = text.NewPattern(`^((ca|logo|keys|log_policy)_file|texts_dir|syslog_authority)$`)
 	// freePlace matches the settings whose keys an SMS provider chooses.
-	freePlace = regexp.MustCompile(`: (form|headers): `)
+	freePlace = text.NewPattern(`: (form|headers): `)
 )
 
 func (s setting) isSecret() bool {

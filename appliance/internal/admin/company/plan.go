@@ -3,7 +3,6 @@ package company
 import (
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/admin/policyfile"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/text"
 )
 
 // goal is what the cluster should have.
@@ -207,7 +207,7 @@ func (has present) listOtherClients(keys []wire.SetupClient) (identities []strin
 }
 
 // variableLine matches the lines whose values the cluster chooses.
-var variableLine = regexp.MustCompile(`^((renew until|present key|version|secret): |` + machine.ShutOutLinePrefix + `)`)
+var variableLine = text.NewPattern(`^((renew until|present key|version|secret): |` + machine.ShutOutLinePrefix + `)`)
 
 // matches reports whether a proposal does what the plan says, and nothing else.
 func (p *plan) matches(proposal *wire.Proposal) bool {

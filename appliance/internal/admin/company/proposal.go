@@ -3,12 +3,12 @@ package company
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/cluster/text"
 )
 
 // propose returns nil if the cluster has everything.
@@ -96,7 +96,7 @@ func isSetup(p wire.Proposal) bool { return listFixedLines(&p)[0] == "act: set-u
 func setsPolicy(p wire.Proposal) bool { return strings.Contains(p.Text, ": set-policy\ntenant: ") }
 
 // lineOfOpenFlag matches the lines that a proposal can owe to --open alone, with the heading of their part.
-var lineOfOpenFlag = regexp.MustCompile(`^([a-z_.]*(officers|enrol_accounts)\b|part: set-policy|tenant: )`)
+var lineOfOpenFlag = text.NewPattern(`^([a-z_.]*(officers|enrol_accounts)\b|part: set-policy|tenant: )`)
 
 // planWithdrawals finds the operator's proposals from another version of the file. One more signature would carry them
 // out. Only its author can withdraw a proposal, so the others get a warning.

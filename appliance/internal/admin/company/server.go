@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"regexp"
 	"strings"
 	"time"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // server is where a connector runs: thisMachine, or a destination of ssh.
@@ -113,7 +113,7 @@ func (s server) commandAsRoot(command string) string {
 	return s.commandAsUser(command)
 }
 
-var plainPath = regexp.MustCompile(`^[A-Za-z0-9_./-]+$`)
+var plainPath = text.NewPattern(`^[A-Za-z0-9_./-]+$`)
 
 // quotePath protects a path from the operator's shell, and from the server's.
 func (s server) quotePath(path string) string {

@@ -3,12 +3,12 @@ package company
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/cluster/text"
 )
 
 // webhookGoal is one of the tenant's webhooks, as a connector receives it.
@@ -24,7 +24,7 @@ type webhookGoal struct {
 	replacesOther bool
 }
 
-var digestInURL = regexp.MustCompile(`[?&]key=[0-9a-f]{16}$`)
+var digestInURL = text.NewPattern(`[?&]key=[0-9a-f]{16}$`)
 
 func (g webhookGoal) urlWithDigest() string {
 	if strings.Contains(g.url, "?") {

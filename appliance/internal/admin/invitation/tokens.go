@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/tabular"
@@ -16,8 +15,8 @@ import (
 
 var (
 	// linkInText finds a link in a table, in JSON or in a mail. The account and the token are escaped as in a query.
-	linkInText = regexp.MustCompile(`/invitation#account=[\w.~%+-]+&token=[\w~%+-]+`)
-	bareToken  = regexp.MustCompile(`^[\w-]{16,64}$`)
+	linkInText = text.NewPattern(`/invitation#account=[\w.~%+-]+&token=[\w~%+-]+`)
+	bareToken  = text.NewPattern(`^[\w-]{16,64}$`)
 )
 
 // ReadTokens reads invitations as the commands and the help desk give them out: any text with links, such as the file of --out; the CSV or JSON

@@ -3,17 +3,17 @@ package pinseal
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // ModuleDropIns is the folder of drop-ins of the module's service.
 const ModuleDropIns = "/etc/systemd/system/strongroom-module.service.d"
 
-var loadsSealedPIN = regexp.MustCompile(`(?m)^[ \t]*(Load|Set)CredentialEncrypted[ \t]*=[ \t]*pin(:|[ \t]*$)`)
+var loadsSealedPIN = text.NewPattern(`(?m)^[ \t]*(Load|Set)CredentialEncrypted[ \t]*=[ \t]*pin(:|[ \t]*$)`)
 
 // findSealingDropIns lists the files in a unit's folder of drop-ins that make systemd unseal a PIN.
 func findSealingDropIns(dir string) []string {

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/text"
 )
 
 // clientSettings is the configuration of a client or a connector, as far as it says how to reach the cluster.
@@ -56,8 +56,8 @@ func readClientSettings(path string) (*clientSettings, error) {
 
 // These match a setting up to the end of its value. A bracket inside quotes or a comment doesn't end the list.
 var (
-	nodesWithValue       = regexp.MustCompile(`(?m)^[ \t]*nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|#.*|[^\]])*\]`)
-	credentialsWithValue = regexp.MustCompile(`(?m)^[ \t]*credentials[ \t]*=[ \t]*("[^"]*"|'[^']*')`)
+	nodesWithValue       = text.NewPattern(`(?m)^[ \t]*nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|#.*|[^\]])*\]`)
+	credentialsWithValue = text.NewPattern(`(?m)^[ \t]*credentials[ \t]*=[ \t]*("[^"]*"|'[^']*')`)
 )
 
 // rewrite returns the configuration with these nodes and this folder, and all else as it was. A file that is missing or
@@ -93,7 +93,7 @@ func formatNodesSetting(nodes []string) string {
 }
 
 // putSetting replaces a setting before the first table, or else adds it as the first line.
-func putSetting(text string, pattern *regexp.Regexp, setting string) string {
+func putSetting(text string, pattern *text.Pattern, setting string) string {
 	head := text
 	if table := firstTable.FindStringIndex(text); table != nil {
 		head = text[:table[0]]

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
 )
 
@@ -108,9 +108,9 @@ func (p Profile) credentialsLine() string {
 
 var (
 	// connectionSetting matches `nodes` and `credentials` with their values. A bracket inside quotes or a comment doesn't end the list.
-	connectionSetting = regexp.MustCompile(`(?m)^[ \t]*(nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|#.*|[^\]])*\]|credentials[ \t]*=).*\n?`)
-	nodesSetting      = regexp.MustCompile(`(?m)^[ \t]*nodes[ \t]*=`)
-	firstTable        = regexp.MustCompile(`(?m)^[ \t]*\[[a-z]`)
+	connectionSetting = text.NewPattern(`(?m)^[ \t]*(nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|#.*|[^\]])*\]|credentials[ \t]*=).*\n?`)
+	nodesSetting      = text.NewPattern(`(?m)^[ \t]*nodes[ \t]*=`)
+	firstTable        = text.NewPattern(`(?m)^[ \t]*\[[a-z]`)
 )
 
 // replaceConnection returns a client.toml with other nodes and credentials, and all else as it was.

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/pkcs11"
 )
@@ -135,7 +135,7 @@ func (s *installer) writeModuleSandboxDropIn(m config.Module) error {
 	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755), writeFileOwnedBy(0, 0o644, moduleDropIn, []byte(unit)))
 }
 
-var uuid = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var uuid = text.NewPattern(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // findSoftHSMTokenDir finds the files of a SoftHSM token; empty for other modules. The name of the folder is a UUID that ends with the
 // serial number. All users of SoftHSM can make folders there, and another name could add lines to the unit of a service.

@@ -9,13 +9,13 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/bootstrap"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
 )
 
@@ -53,7 +53,7 @@ func (s *installer) chooseForPairing() (cfg *config.Config, pin *hsm.Secret, err
 	return newPackagedConfig(id, host, m), pin, err
 }
 
-var notInNodeID = regexp.MustCompile(`[^a-z0-9-]+`)
+var notInNodeID = text.NewPattern(`[^a-z0-9-]+`)
 
 // newNodeID adds four random letters to the host's name. A cluster never takes an id twice, and a replacement often has the name of the
 // machine before it.

@@ -2,9 +2,10 @@ package tabular
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // The names of the columns that can have a person's account, each group with the best first.
@@ -155,9 +156,9 @@ func (t *Table) findRivals(best int, rows []Row) (rivals []string) {
 }
 
 var (
-	oktaUserID = regexp.MustCompile(`^00u[0-9A-Za-z]{17}$`)
+	oktaUserID = text.NewPattern(`^00u[0-9A-Za-z]{17}$`)
 	// numberOrUUID matches what may be a login, or only the key of a row in another product's database.
-	numberOrUUID = regexp.MustCompile(`^(\d+|[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})$`)
+	numberOrUUID = text.NewPattern(`^(\d+|[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})$`)
 )
 
 // hasNoLogins reports whether a column with a heading such as "user" or "user name" holds mostly full names or Okta's

@@ -1,10 +1,11 @@
 package tabular
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"strongroom.internal/cluster/text"
 )
 
 // The words of a heading such as "Email - Primary Work", as patterns for what normalizeName returns.
@@ -26,8 +27,8 @@ const (
 )
 
 var (
-	workAddressHeading       = regexp.MustCompile(`^` + qualifiers + `((` + mailWords + `)` + qualifiers + `)+$`)
-	maskedWorkAddressHeading = regexp.MustCompile(maskLetters(workAddressHeading.String()))
+	workAddressHeading       = text.NewPattern(`^` + qualifiers + `((` + mailWords + `)` + qualifiers + `)+$`)
+	maskedWorkAddressHeading = text.NewPattern(maskLetters(workAddressHeading.String()))
 )
 
 // IsWorkAddressHeading reports whether a heading names the user's own email address at work, such as "Work Email" or

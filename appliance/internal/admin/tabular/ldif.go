@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -52,8 +51,8 @@ func (e Entry) HasClass(classes ...string) bool {
 }
 
 var (
-	startOfLDIF   = regexp.MustCompile(`^(?i:dn::? *[\w-]+|version: *1\s*$|search: \d+\s*$)`)
-	attributeName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*(;[\w=*-]+)*$`)
+	startOfLDIF   = text.NewPattern(`^(?i:dn::? *[\w-]+|version: *1\s*$|search: \d+\s*$)`)
+	attributeName = text.NewPattern(`^[A-Za-z0-9][\w.-]*(;[\w=*-]+)*$`)
 )
 
 // IsLDIF reports whether a text begins as LDIF does.

@@ -2,11 +2,12 @@ package tabular
 
 import (
 	"bytes"
-	"regexp"
+
+	"strongroom.internal/cluster/text"
 )
 
 // quotedRow matches a line that a spreadsheet has saved from one cell with separators in it. Empty cells may follow.
-var quotedRow = regexp.MustCompile(`(?m)^ *"((?:[^"\n]|"")*[,;\t|](?:[^"\n]|"")*)"[ ,;\t]*$`)
+var quotedRow = text.NewPattern(`(?m)^ *"((?:[^"\n]|"")*[,;\t|](?:[^"\n]|"")*)"[ ,;\t]*$`)
 
 // unquoteRows repairs CSV lines that a spreadsheet has saved as one quoted cell, and returns the result as a copy.
 // Lines keep their numbers.

@@ -2,10 +2,11 @@ package tabular
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"strongroom.internal/cluster/text"
 )
 
 // maxNamesShown bounds the names of columns in a description.
@@ -55,10 +56,10 @@ func DescribeShape(content []byte) string {
 
 var (
 	// columnName matches words, and a small number after them.
-	columnName = regexp.MustCompile(`^[\pL _.#/()\[\]-]{0,48}(\pL ?\d{1,2})?$`)
+	columnName = text.NewPattern(`^[\pL _.#/()\[\]-]{0,48}(\pL ?\d{1,2})?$`)
 	// seedOfLetters matches base32 that happens to have no digit.
-	seedOfLetters = regexp.MustCompile(`[a-z]{14}|([a-z]{4}[ -]){3}`)
-	longNumber    = regexp.MustCompile(`^\+?[\d ()/-]{7,}$`)
+	seedOfLetters = text.NewPattern(`[a-z]{14}|([a-z]{4}[ -]){3}`)
+	longNumber    = text.NewPattern(`^\+?[\d ()/-]{7,}$`)
 )
 
 func isLikelyColumnName(cell string) bool {

@@ -1,11 +1,12 @@
 package tabular
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"strongroom.internal/cluster/text"
 )
 
 var dayLayouts = []string{
@@ -14,7 +15,7 @@ var dayLayouts = []string{
 }
 
 // timeOfDay matches the time after a date, with its zone.
-var timeOfDay = regexp.MustCompile(`,?[ T]\d\d?:\d\d[\d:.+ZAPMUTC -]*$`)
+var timeOfDay = text.NewPattern(`,?[ T]\d\d?:\d\d[\d:.+ZAPMUTC -]*$`)
 
 // parseDays returns each day that a date could mean: 1/2/2031 has two. A time after the date is left out.
 func parseDays(value string) (days []time.Time) {

@@ -1,13 +1,14 @@
 package tabular
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // disuseRemark matches a text in lower case that warns of a token or a phone.
-var disuseRemark = regexp.MustCompile(`\b(do ?n[o'’]?t use|not (in use|to be used)|no longer (in use|used|valid)|` +
+var disuseRemark = text.NewPattern(`\b(do ?n[o'’]?t use|not (in use|to be used)|no longer (in use|used|valid)|` +
 	`lost|stolen|compromised|nicht (mehr )?(verwenden|benutzen)|verloren|gestohlen|ne pas utiliser|no usar)\b`)
 
 // FindDisuseRemark returns the name of a column that says "do not use", "lost" or the like, or "" if none does. It looks
@@ -28,7 +29,7 @@ func (r Row) FindDisuseRemark() (column string) {
 
 var (
 	// personTopic matches the name of a status column that is about a person, and not about one of their tokens.
-	personTopic = regexp.MustCompile(`account|user|employ|login|signin|konto|compte|terminat|leav|exit|austritt|ausge`)
+	personTopic = text.NewPattern(`account|user|employ|login|signin|konto|compte|terminat|leav|exit|austritt|ausge`)
 	leaverWords = newWordSet(`terminated left leaver former resigned dismissed departed offboarded deceased banned
 		ausgeschieden ausgetreten sorti baja cessato desligado uit-dienst уволен 退職 离职`)
 )

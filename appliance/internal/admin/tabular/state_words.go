@@ -1,8 +1,9 @@
 package tabular
 
 import (
-	"regexp"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // wordSet has words as normalizeName returns them.
@@ -82,32 +83,32 @@ var stateColumns = func() map[string]stateKind {
 // Patterns for the name of a column, as normalizeName returns it.
 var (
 	// nameFiller matches what adds no meaning, as in "Is account disabled?".
-	nameFiller = regexp.MustCompile(`^(is)?(account|user|token|employee|employment|login|signin|konto|compte)?|\?$`)
+	nameFiller = text.NewPattern(`^(is)?(account|user|token|employee|employment|login|signin|konto|compte)?|\?$`)
 
 	// statusOrRegion matches the words that mean both a status and a part of a country.
-	statusOrRegion = regexp.MustCompile(`^(state|état|etat|estado|stato)$`)
+	statusOrRegion = text.NewPattern(`^(state|état|etat|estado|stato)$`)
 
 	// otherTopic matches columns whose "disabled" is about something else than the person. Those whose two-factor
 	// authentication is disabled are the very people to invite. The last line has columns of Strongroom's own CSV.
-	otherTopic = regexp.MustCompile(`passw|pwd|kennwort|mfa|2fa|2sv|twofactor|multifactor|strongauth|enrol|sync|` +
+	otherTopic = text.NewPattern(`passw|pwd|kennwort|mfa|2fa|2sv|twofactor|multifactor|strongauth|enrol|sync|` +
 		`licen[sc]|marital|veteran|disability|invitation|protect|lockout|lockedout|statuschange|limit|` +
 		`^shadowinactive$|(sur|last|first|given|family)name|` +
 		`^(factor|usedat|inviteduntil|textsonly|notsignedin)$`)
 
 	// leavingTopic and statusTopic match columns that probably say who is disabled.
-	leavingTopic = regexp.MustCompile(`disab|deact|inact|suspen|block|delet|terminat|termdate|expir|leav|left|exit|` +
+	leavingTopic = text.NewPattern(`disab|deact|inact|suspen|block|delet|terminat|termdate|expir|leav|left|exit|` +
 		`offboard|separat|lastday|lastwork|until|validto|enddate|contractend|sperr|deakt|austritt|désact|sortie|baja`)
-	statusTopic = regexp.MustCompile(`status|statut|lifecycle|zustand|(account|user)state|статус|状態|状态`)
-	activeTopic = regexp.MustCompile(`a[ck]tiv|enabl|allow|canlogin|cansignin`)
+	statusTopic = text.NewPattern(`status|statut|lifecycle|zustand|(account|user)state|статус|状態|状态`)
+	activeTopic = text.NewPattern(`a[ck]tiv|enabl|allow|canlogin|cansignin`)
 
 	// usualFact matches columns whose truth values, numbers or dates say nothing about being disabled.
-	usualFact = regexp.MustCompile(`admin|superuser|manager|verified|locked|required|delegat|critical|encrypt|otp|` +
+	usualFact = text.NewPattern(`admin|superuser|manager|verified|locked|required|delegat|critical|encrypt|otp|` +
 		`(^|[^c])count|gender|sex|initial|language|remote|fulltime|parttime|^fte$|^id$|^index$|drift|offset|` +
 		`last|creat|chang|modif|updat|start|since|join|hire|birth|eintritt|geburt|activationdate`)
 )
 
 // leavingRemark matches a text in lower case that may say that somebody has left, such as a note or the path of an
 // organisational unit.
-var leavingRemark = regexp.MustCompile(`\b(disabled|deactivated|inactive|suspended|terminated|offboarded|resigned|` +
+var leavingRemark = text.NewPattern(`\b(disabled|deactivated|inactive|suspended|terminated|offboarded|resigned|` +
 	`leavers?|former|ex-employees?|has left|left (in|on|the|\d+)|nologin|` +
 	`deaktiviert|gesperrt|ausgeschieden|ausgetreten|ehemalige?)\b`)

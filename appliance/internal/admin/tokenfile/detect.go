@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // maxHead is how many bytes of a file Detect examines.
@@ -76,10 +76,10 @@ func detect(content []byte) (Format, error) {
 }
 
 var (
-	startOfJSON  = regexp.MustCompile(`^(\{|\[\s*[{\]])`)
-	oathLine     = regexp.MustCompile(`^HOTP(/[ET]\S*)?[ \t]+\S+[ \t]+\S+[ \t]+\S`)
-	googleOption = regexp.MustCompile(`^" [A-Z]+_[A-Z_]+`)
-	freeIPAMark  = regexp.MustCompile(`(?i)ipatoken(UniqueID=|OTPkey:)`)
+	startOfJSON  = text.NewPattern(`^(\{|\[\s*[{\]])`)
+	oathLine     = text.NewPattern(`^HOTP(/[ET]\S*)?[ \t]+\S+[ \t]+\S+[ \t]+\S`)
+	googleOption = text.NewPattern(`^" [A-Z]+_[A-Z_]+`)
+	freeIPAMark  = text.NewPattern(`(?i)ipatoken(UniqueID=|OTPkey:)`)
 )
 
 // unknownFormatError says what was seen, and what would be read.

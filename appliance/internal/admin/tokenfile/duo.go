@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"regexp"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/cluster/text"
 )
 
 // duoParams are the types of token that Duo's import asks for. Its file doesn't have them.
@@ -21,7 +21,7 @@ var duoParams = map[Format]params{
 var (
 	errDuo = errors.New("it looks like the CSV for Duo, which has neither mode nor digits; " +
 		"give --format duo-totp6, duo-totp8, duo-hotp6 or duo-hotp8, as you chose in Duo")
-	onlyDigits = regexp.MustCompile(`^\d+$`)
+	onlyDigits = text.NewPattern(`^\d+$`)
 )
 
 // isDuo reports whether a row is: serial, seed, a number.

@@ -3,11 +3,11 @@ package tokenfile
 import (
 	"bytes"
 	"errors"
-	"regexp"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // KeyKind is a kind of second factor that no import can take.
@@ -32,7 +32,7 @@ var errPasskeyExport = errors.New("it has passkeys or security keys (WebAuthn), 
 	"Their owners must enrol again: give a list of them to `strongroom account invite --file`. If it has tokens too, export these as csv or otpauth")
 
 // passkeyField matches a name that only the records of passkeys have, or their type, in YAML, JSON or the header of a table.
-var passkeyField = regexp.MustCompile(`(?im)\b(rp_?id|aaguid|sign_?count|credential_?public_?key|(webauthn|fido2)_?(credentials|devices))["']? *([:,;\t]|$)|` +
+var passkeyField = text.NewPattern(`(?im)\b(rp_?id|aaguid|sign_?count|credential_?public_?key|(webauthn|fido2)_?(credentials|devices))["']? *([:,;\t]|$)|` +
 	`\bpasskeys["']? *:|type["']? *: *["']?(webauthn|passkey|fido2|u2f|public-key)`)
 
 // ForeignKey is a second factor in another system's export that can't be imported, such as a passkey. Its owner must
@@ -85,9 +85,9 @@ func findFreeIPAPasskeys(content []byte) (keys []ForeignKey) {
 
 var (
 	// pamU2FLine matches user:handle,public key. The handle is * for a key that keeps it.
-	pamU2FLine = regexp.MustCompile(`^([^:\s,;]+):(\*|[\w+/=-]{16,}),[\w+/=-]{40,}`)
+	pamU2FLine = text.NewPattern(`^([^:\s,;]+):(\*|[\w+/=-]{16,}),[\w+/=-]{40,}`)
 	// pamYubicoLine matches a user and public ids in modhex.
-	pamYubicoLine = regexp.MustCompile(`^([^:\s,;]+)(:[cbdefghijklnrtuv]{12})+\s*$`)
+	pamYubicoLine = text.NewPattern(`^([^:\s,;]+)(:[cbdefghijklnrtuv]{12})+\s*$`)
 )
 
 func findPAMKeys(content []byte) (keys []ForeignKey) {
@@ -143,7 +143,7 @@ func kindOfMode(mode string) KeyKind {
 }
 
 // yubicoSecrets matches the private id and the AES key of a Yubico OTP.
-var yubicoSecrets = regexp.MustCompile(`^(?i)[0-9a-f]{12},[0-9a-f]{32}$`)
+var yubicoSecrets = text.NewPattern(`^(?i)[0-9a-f]{12},[0-9a-f]{32}$`)
 
 // findKeyInRow recognises a passkey or a key for Yubico OTP in a row of a table without a header. Kind is empty if the
 // row is neither.

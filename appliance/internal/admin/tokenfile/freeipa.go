@@ -5,13 +5,13 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -64,7 +64,7 @@ func isFreeIPAToken(e tabular.Entry) bool {
 }
 
 // freeIPAOwner matches the DN of a person, whose login can have no character that a DN escapes.
-var freeIPAOwner = regexp.MustCompile(`(?i)^uid=([^,\\]+),`)
+var freeIPAOwner = text.NewPattern(`(?i)^uid=([^,\\]+),`)
 
 func parseFreeIPAToken(e tabular.Entry, record *tokenrecord.Record) (err error) {
 	record.Owner, record.Serial, record.Manufacturer = e.Get("ipatokenOwner"), e.Get("ipatokenSerial"), e.Get("ipatokenVendor")

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -19,7 +19,7 @@ import (
 // which are in the same files, are bad rows.
 
 // versionLine begins a file of privacyIDEA with owners. A spreadsheet may add quotes and empty columns.
-var versionLine = regexp.MustCompile(`(?i)^[\s",;]*#\s*version:\s*2[ \t",;]*(\n|$)`)
+var versionLine = text.NewPattern(`(?i)^[\s",;]*#\s*version:\s*2[ \t",;]*(\n|$)`)
 
 func hasVersionLine(content []byte) bool {
 	return versionLine.Match(content[:min(len(content), tabular.MaxLine)])

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/cluster/text"
 )
 
 // oathType matches HOTP, HOTP/E/8, HOTP/T30 and HOTP/T60/7: the period, and the digits.
-var oathType = regexp.MustCompile(`^HOTP(?:/(?:E|T(\d+))(?:/(\d+))?)?$`)
+var oathType = text.NewPattern(`^HOTP(?:/(?:E|T(\d+))(?:/(\d+))?)?$`)
 
 // readUsersOATH reads the users file of pam_oath (OATH Toolkit, liboath/usersfile.c):
 //
@@ -82,8 +82,8 @@ func parseOATHUser(fields []string, record *tokenrecord.Record) (err error) {
 }
 
 var (
-	apacheTime   = regexp.MustCompile(`^\d{4}-\d\d-\d\dT[\d:]{8}Z$`) // those of pam_oath end in L
-	failureCount = regexp.MustCompile(`^\d{1,3}$`)
+	apacheTime   = text.NewPattern(`^\d{4}-\d\d-\d\dT[\d:]{8}Z$`) // those of pam_oath end in L
+	failureCount = text.NewPattern(`^\d{1,3}$`)
 )
 
 // isApacheUser reports whether mod_authn_otp has written a line. Its newer releases put a count of failures after the counter.
@@ -92,8 +92,8 @@ func isApacheUser(fields []string) bool {
 }
 
 var (
-	scratchCode = regexp.MustCompile(`^\d{8}$`)
-	forkOption  = regexp.MustCompile(`DIGIT|LENGTH|ALGO|HASH|SHA\d`) // Google's module has none of these
+	scratchCode = text.NewPattern(`^\d{8}$`)
+	forkOption  = text.NewPattern(`DIGIT|LENGTH|ALGO|HASH|SHA\d`) // Google's module has none of these
 )
 
 // readGooglePAM reads one person's ~/.google_authenticator (google-authenticator-libpam, FILEFORMAT): the seed in base32,

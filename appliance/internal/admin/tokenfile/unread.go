@@ -2,23 +2,23 @@ package tokenfile
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
 )
 
 // A file may have a value in a place that its format doesn't read. If the value would change the token's codes, the row is refused.
 
 var (
-	hashValue   = regexp.MustCompile(`(?i)^(hmac[-_ ]?)?(sha[-_ ]?\d[\d_-]*|md5)$`)
-	digitsName  = regexp.MustCompile(`digit|len$|length|stellen`)
-	periodName  = regexp.MustCompile(`period|interval|step|seconds|sekunden`)
-	counterName = regexp.MustCompile(`counter|movingfactor|z[ä\x{FFFD}]hler`) // also in a file that isn't UTF-8
-	startName   = regexp.MustCompile(`^(t0|epoch|timeepoch|timeorigin)$`)
+	hashValue   = text.NewPattern(`(?i)^(hmac[-_ ]?)?(sha[-_ ]?\d[\d_-]*|md5)$`)
+	digitsName  = text.NewPattern(`digit|len$|length|stellen`)
+	periodName  = text.NewPattern(`period|interval|step|seconds|sekunden`)
+	counterName = text.NewPattern(`counter|movingfactor|z[ä\x{FFFD}]hler`) // also in a file that isn't UTF-8
+	startName   = text.NewPattern(`^(t0|epoch|timeepoch|timeorigin)$`)
 )
 
 // findContradiction returns which parameter of a parsed token an unread value contradicts, such as "hash", or "" if

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -33,7 +32,7 @@ func ReadURIs(r io.Reader) iter.Seq2[tokenrecord.Record, error] {
 }
 
 // autheliaSummary is the last line that `authelia storage user totp export uri` prints.
-var autheliaSummary = regexp.MustCompile(`^Successfully exported \d+ TOTP configurations?[\w ']*$`)
+var autheliaSummary = text.NewPattern(`^Successfully exported \d+ TOTP configurations?[\w ']*$`)
 
 // stripURIDecoration removes what zbarimg, a spreadsheet and a web page add to a URI.
 func stripURIDecoration(line string) string {

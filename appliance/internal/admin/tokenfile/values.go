@@ -4,13 +4,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/admin/tabular"
 	"strongroom.internal/appliance/internal/admin/tokenfile/tokenrecord"
 	"strongroom.internal/appliance/internal/base/spreadsheet"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -18,10 +18,10 @@ import (
 type params struct{ mode, hash, digits, period, counter string }
 
 // wholeNumber matches a number to which a spreadsheet has added a fraction. 1.000 is not one: it may be a thousand.
-var wholeNumber = regexp.MustCompile(`^(\d+)[.,]00?$`)
+var wholeNumber = text.NewPattern(`^(\d+)[.,]00?$`)
 
 // withUnit matches a period such as "30 s".
-var withUnit = regexp.MustCompile(`^(\d+) ?(s|sec|seconds)$`)
+var withUnit = text.NewPattern(`^(\d+) ?(s|sec|seconds)$`)
 
 const (
 	noteNoPeriod = "the file has no period; 30 s is taken"
@@ -79,7 +79,7 @@ func (p params) parseInto(record *tokenrecord.Record) error {
 }
 
 // rounded matches a long number of which a spreadsheet has kept 15 digits.
-var rounded = regexp.MustCompile(`^[1-9]\d{14}0{5,}$`)
+var rounded = text.NewPattern(`^[1-9]\d{14}0{5,}$`)
 
 var hexSeparators = strings.NewReplacer(" ", "", "\u00a0", "", ":", "", "-", "")
 

@@ -12,7 +12,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/textfile"
@@ -60,7 +59,7 @@ func (b *Bundle) PEM() (encoded []byte) {
 var errPKCS12 = errors.New("is PKCS #12 (.pfx or .p12); `openssl pkcs12 -in FILE -nokeys -out cert.pem` takes out the certificates, " +
 	"and `openssl pkcs12 -in FILE -nocerts -noenc -out key.pem` the key (add -legacy for an old file)")
 
-var joinedLabels = regexp.MustCompile(`-----END .*-----BEGIN `)
+var joinedLabels = text.NewPattern(`-----END .*-----BEGIN `)
 
 func parseBundle(raw []byte) (*Bundle, error) {
 	content, _ := text.Decode(bytes.Clone(raw)) // DER has no labels to look at

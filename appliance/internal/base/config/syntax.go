@@ -9,6 +9,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // ParseTOML reads a configuration or a policy. It refuses a private key as a value, because messages about a value may quote it.
@@ -60,7 +61,7 @@ func explainSyntax(err error, content string) error {
 }
 
 // repetitionPattern matches the parser's messages about a key or a table that the file has twice.
-var repetitionPattern = regexp.MustCompile(`^(key|table) .* (already|should be a table)`)
+var repetitionPattern = text.NewPattern(`^(key|table) .* (already|should be a table)`)
 
 // syntaxAdvice replaces the parser's messages, which say what it has tried, and not what to write.
 var syntaxAdvice = []struct{ pattern, advice string }{

@@ -3,13 +3,14 @@ package config
 import (
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"strongroom.internal/cluster/text"
 )
 
-var exampleLine = regexp.MustCompile(`^(?:# )?([a-z0-9_]+) = `)
+var exampleLine = text.NewPattern(`^(?:# )?([a-z0-9_]+) = `)
 
 // Text writes a configuration as the example with other values, so that the file has all comments. It has the tables that are
 // named, or all. Only texts, lists of texts and switches can differ from their defaults.

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 )
 
 // Setting is a string in a configuration.
@@ -51,7 +51,7 @@ func listSettings(file, key string, value any) (all []Setting) {
 
 // secretFileKey matches the settings that name a secret of one line. A node's PIN isn't among them: only its module's
 // process reads it.
-var secretFileKey = regexp.MustCompile(`(secret|password)_file$|^(token|backup\.key|oidc\.module\.pin)_file$`)
+var secretFileKey = text.NewPattern(`(secret|password)_file$|^(token|backup\.key|oidc\.module\.pin)_file$`)
 
 // maxSecret is the length of the longest secret of one line, in bytes.
 const maxSecret = 4096

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // Mark stands for what was taken out.
@@ -19,8 +21,8 @@ const Mark = "(redacted)"
 
 var (
 	// anyURL matches up to the next quotation mark, because a password can contain the characters that end a host.
-	anyURL = regexp.MustCompile(`([a-z][a-z0-9+]*://)([^"\\\n]*@)?([^\s"\\/?#]*)([^\s"\\]*)`)
-	quoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"?`)
+	anyURL = text.NewPattern(`([a-z][a-z0-9+]*://)([^"\\\n]*@)?([^\s"\\/?#]*)([^\s"\\]*)`)
+	quoted = text.NewPattern(`"(?:[^"\\]|\\.)*"?`)
 )
 
 // URLs leaves the scheme and the host of each URL. SPIFFE IDs stay whole, because they name clients and nodes.
@@ -58,8 +60,8 @@ var keptFields = []string{
 }
 
 var (
-	lineHead = regexp.MustCompile(`^\S+ \[[A-Z]+\] +`)
-	field    = regexp.MustCompile(` ([\w.-]+)=("(?:[^"\\]|\\.)*"|\S*)`)
+	lineHead = text.NewPattern(`^\S+ \[[A-Z]+\] +`)
+	field    = text.NewPattern(` ([\w.-]+)=("(?:[^"\\]|\\.)*"|\S*)`)
 )
 
 // Log redacts the lines of a node's own log, in text or in JSON. It drops the lines that continue another one.

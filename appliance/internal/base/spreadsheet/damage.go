@@ -2,12 +2,13 @@ package spreadsheet
 
 import (
 	"errors"
-	"regexp"
+
+	"strongroom.internal/cluster/text"
 )
 
 var (
-	exponent = regexp.MustCompile(`^[+-]?\d([.,]\d+[eE]\+?|[eE]\+)\d{1,3}$`)
-	formula  = regexp.MustCompile(`^#(N/A|NV|REF!|BEZUG!|VALUE!|WERT!|NAME\?|NUM!|NULL!|DIV/0!|ERROR!|SPILL!)$`)
+	exponent = text.NewPattern(`^[+-]?\d([.,]\d+[eE]\+?|[eE]\+)\d{1,3}$`)
+	formula  = text.NewPattern(`^#(N/A|NV|REF!|BEZUG!|VALUE!|WERT!|NAME\?|NUM!|NULL!|DIV/0!|ERROR!|SPILL!)$`)
 )
 
 // Damage says how a spreadsheet has destroyed a value. It is nil for a value that shows no sign of that.

@@ -12,7 +12,10 @@ import (
 )
 
 // Answer reads a line of stdin. Ctrl-C and Ctrl-D end it with context.Canceled. After that, don't read stdin again.
-func (t *Terminal) Answer() ([]byte, error) {
+func (t *Terminal) Answer() ([]byte, error) { return t.AnswerUpTo(maxSecret) }
+
+// AnswerUpTo is Answer with another limit, in bytes.
+func (t *Terminal) AnswerUpTo(limit int) ([]byte, error) {
 	in := t.In
 	if IsTerminal(in) {
 		in = io.MultiReader(in, canceledReader{})
@@ -22,7 +25,7 @@ func (t *Terminal) Answer() ([]byte, error) {
 	done := make(chan error, 1)
 	go func() { // Ctrl-C can't interrupt a read
 		var err error
-		line, err = readLine(in)
+		line, err = readLine(in, limit)
 		done <- err
 	}()
 
@@ -60,13 +63,13 @@ func (t *Terminal) readSecretLine(prompt string) ([]byte, error) {
 
 // readLine reads byte by byte, so that the next line is left for the next secret. It decodes each line as a file of
 // its own, because stdin may be several files in a row.
-func readLine(r io.Reader) ([]byte, error) {
-	line := make([]byte, 0, maxSecret+1)
+func readLine(r io.Reader, limit int) ([]byte, error) {
+	line := make([]byte, 0, limit+1)
 	one := make([]byte, 1)
 	for !endsWithLineFeed(line) {
-		if len(line) > maxSecret {
+		if len(line) > limit {
 			clear(line)
-			return nil, fmt.Errorf("the input is longer than %d bytes", maxSecret)
+			return nil, fmt.Errorf("the input is longer than %d bytes", limit)
 		}
 		n, err := r.Read(one)
 		line = append(line, one[:n]...)

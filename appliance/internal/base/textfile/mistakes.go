@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"unicode"
 	"unicode/utf8"
+
+	"strongroom.internal/cluster/text"
 )
 
 // ReadPublic is Read for a file whose content may be shown or sent. It refuses a private key that is given by mistake.
@@ -20,7 +21,7 @@ func ReadPublic(path string, limit int64) ([]byte, error) {
 }
 
 // usualSecretFile matches the names that people give to the file of a secret.
-var usualSecretFile = regexp.MustCompile(`(^|[/._-])(pin|secret|password|pass|pw|key|token|txt|pem|json)$`)
+var usualSecretFile = text.NewPattern(`(^|[/._-])(pin|secret|password|pass|pw|key|token|txt|pem|json)$`)
 
 // MayBeSecret reports whether the value that should name the file of a secret may be the secret itself.
 func MayBeSecret(path string) bool { return !usualSecretFile.MatchString(path) }

@@ -2,7 +2,8 @@ package textfile
 
 import (
 	"bytes"
-	"regexp"
+
+	"strongroom.internal/cluster/text"
 )
 
 const privateKey = "a private key"
@@ -10,15 +11,15 @@ const privateKey = "a private key"
 // secretMarks are the texts with which secrets begin. Each pattern has a literal start, which makes the search fast.
 var secretMarks = []struct {
 	what    string
-	pattern *regexp.Regexp
+	pattern *text.Pattern
 }{
-	{privateKey, regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`)},
-	{privateKey, regexp.MustCompile(`---- BEGIN SSH2 ENCRYPTED PRIVATE KEY`)},
-	{privateKey, regexp.MustCompile(`PuTTY-User-Key-File-`)},
-	{privateKey, regexp.MustCompile(`AGE-SECRET-KEY-1`)},
-	{privateKey, regexp.MustCompile(`PRIVATE\+KEY\+`)},              // of a log or a witness
-	{privateKey, regexp.MustCompile(`"private_key": *"-----BEGIN`)}, // of a service account
-	{"the secret of a webhook", regexp.MustCompile(`whsec_[A-Za-z0-9+/]{32}`)},
+	{privateKey, text.NewPattern(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`)},
+	{privateKey, text.NewPattern(`---- BEGIN SSH2 ENCRYPTED PRIVATE KEY`)},
+	{privateKey, text.NewPattern(`PuTTY-User-Key-File-`)},
+	{privateKey, text.NewPattern(`AGE-SECRET-KEY-1`)},
+	{privateKey, text.NewPattern(`PRIVATE\+KEY\+`)},              // of a log or a witness
+	{privateKey, text.NewPattern(`"private_key": *"-----BEGIN`)}, // of a service account
+	{"the secret of a webhook", text.NewPattern(`whsec_[A-Za-z0-9+/]{32}`)},
 }
 
 // SecretInValue names the kind of secret that an argument or a setting has, such as "a private key". It is empty if the value

@@ -4,10 +4,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"strongroom.internal/cluster/text"
 )
 
 // ErrNoSSHKey says that a text is no public SSH key.
@@ -38,7 +39,7 @@ func ReadSSHKey(path string) ([]byte, error) {
 
 const ssh2Begin = "---- BEGIN SSH2 PUBLIC KEY ----"
 
-var ssh2Key = regexp.MustCompile(`(?s)` + ssh2Begin + `(.*?)(?:---- END SSH2 PUBLIC KEY ----|$)`)
+var ssh2Key = text.NewPattern(`(?s)` + ssh2Begin + `(.*?)(?:---- END SSH2 PUBLIC KEY ----|$)`)
 
 // ConvertSSHKeys turns each public key of RFC 4716 in a text into a line of authorized_keys, and keeps what is around it.
 func ConvertSSHKeys(s string) (converted string, err error) {

@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/text"
 )
 
 // The agent checks a sign-in that asks for a passkey without random bytes. It computes the challenge, and adds that to
@@ -29,9 +29,9 @@ const (
 )
 
 var (
-	challengeAnywhere = regexp.MustCompile(challengePattern)
-	challengeAtEnd    = regexp.MustCompile(`(?s)^(.*)` + challengePattern + `$`)
-	challengeInJSON   = regexp.MustCompile(`("sign_in"\s*:\s*"[^"]*)` + challengePattern)
+	challengeAnywhere = text.NewPattern(challengePattern)
+	challengeAtEnd    = text.NewPattern(`(?s)^(.*)` + challengePattern + `$`)
+	challengeInJSON   = text.NewPattern(`("sign_in"\s*:\s*"[^"]*)` + challengePattern)
 )
 
 func joinChallenge(attempt client.Attempt) string {

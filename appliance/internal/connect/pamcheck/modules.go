@@ -2,9 +2,10 @@ package pamcheck
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 const ownModule = "pam_strongroom.so"
@@ -125,7 +126,7 @@ func (e entry) listOwnOutcomes(where situation, before proof) []outcome {
 }
 
 // ownOptionPattern matches what read_options in pam_strongroom.c takes.
-var ownOptionPattern = regexp.MustCompile(`^(` + strings.Join([]string{
+var ownOptionPattern = text.NewPattern(`^(` + strings.Join([]string{
 	`(config|program)=/.*`, `split(=[678])?`,
 	`accepts=(challenge|password_and_code|(code|app_password)(,(code|app_password))*)`,
 	`debug`, `try_first_pass`, `use_first_pass`, `code_alone`, `no_warn`, `expose_account`,

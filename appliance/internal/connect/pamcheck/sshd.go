@@ -7,9 +7,10 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 const (
@@ -26,7 +27,7 @@ var switchByMethod = map[string]string{
 }
 
 // brokenSettingsPattern tells the complaints of sshd -T about its settings from those about the caller's rights.
-var brokenSettingsPattern = regexp.MustCompile(`cannot be satisfied| line \d+:`)
+var brokenSettingsPattern = text.NewPattern(`cannot be satisfied| line \d+:`)
 
 // inspectSSH judges the settings for everybody, and each Match block by itself.
 func (m Machine) inspectSSH(ctx context.Context, auth stack, report *Report) {

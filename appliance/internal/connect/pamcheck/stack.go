@@ -3,9 +3,10 @@ package pamcheck
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // stack is the auth lines of a service. Those of an included file stand in the place of its line.
@@ -34,9 +35,9 @@ var keywordControls = map[string]string{
 const maxIncludeDepth = 16
 
 var (
-	wordPattern   = regexp.MustCompile(`\[[^\]]*\]|[^ \t]+`)
-	actionPattern = regexp.MustCompile(`^[a-z_]+=(ignore|bad|die|ok|done|reset|[1-9][0-9]{0,3})$`)
-	equalsPattern = regexp.MustCompile(`\s*=\s*`)
+	wordPattern   = text.NewPattern(`\[[^\]]*\]|[^ \t]+`)
+	actionPattern = text.NewPattern(`^[a-z_]+=(ignore|bad|die|ok|done|reset|[1-9][0-9]{0,3})$`)
+	equalsPattern = text.NewPattern(`\s*=\s*`)
 )
 
 // readStack fails for a line that libpam can't use either.

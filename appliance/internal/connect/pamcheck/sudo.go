@@ -8,15 +8,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 const sudoers = "/etc/sudoers"
 
 // sudoServicePattern matches the lines in which sudo -V tells root its PAM services.
-var sudoServicePattern = regexp.MustCompile(`(?m)^PAM service name to use.*: (\S+)$`)
+var sudoServicePattern = text.NewPattern(`(?m)^PAM service name to use.*: (\S+)$`)
 
 // inspectSudo judges the settings with which sudo asks nothing, or uses another service than those already inspected.
 func (m Machine) inspectSudo(ctx context.Context, report *Report) {

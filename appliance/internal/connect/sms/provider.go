@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/text"
 )
 
 // Provider is a service that sends texts, makes calls, or does both.
@@ -130,7 +131,7 @@ func (p *Provider) buildRequest(m wire.MessageData) (*http.Request, error) {
 	return r, nil
 }
 
-var headerNamePattern = regexp.MustCompile(`^[\w-]+$`)
+var headerNamePattern = text.NewPattern(`^[\w-]+$`)
 
 func isHTTPOnLoopback(r *http.Request) bool {
 	at, _ := netip.ParseAddr(r.URL.Hostname())

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -96,7 +97,7 @@ func TestGatewayFallsBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			first, tried := provider(t, h)
-			first.Requests["text"] = Request{URL: first.Requests["text"].URL, Success: headerNamePattern}
+			first.Requests["text"] = Request{URL: first.Requests["text"].URL, Success: regexp.MustCompile(headerNamePattern.String())}
 			second, got := provider(t, takes)
 			g := gateway(t, first, second)
 			g.timeout = 3 * time.Second

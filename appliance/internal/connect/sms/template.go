@@ -9,9 +9,10 @@ import (
 	"io"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // templateFiller replaces placeholders such as {text}. It escapes each value for its place, so a template can't forget to. Whether a
@@ -23,12 +24,12 @@ type templateFiller struct {
 }
 
 var (
-	placeholderPattern = regexp.MustCompile(`\{+[A-Za-z_]\w*\}`)
-	jsonString         = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+	placeholderPattern = text.NewPattern(`\{+[A-Za-z_]\w*\}`)
+	jsonString         = text.NewPattern(`"(?:[^"\\]|\\.)*"`)
 
-	likeJSON = regexp.MustCompile(`^[\s\[]*(\{\s*["']|\[\s*")|"\s*:\s*["{]`)
-	likeXML  = regexp.MustCompile(`</\w|/>|^\s*<[A-Za-z?!]`)
-	likeURL  = regexp.MustCompile(`^https?://\S+$`)
+	likeJSON = text.NewPattern(`^[\s\[]*(\{\s*["']|\[\s*")|"\s*:\s*["{]`)
+	likeXML  = text.NewPattern(`</\w|/>|^\s*<[A-Za-z?!]`)
+	likeURL  = text.NewPattern(`^https?://\S+$`)
 )
 
 func (f *templateFiller) recordError(format string, args ...any) {

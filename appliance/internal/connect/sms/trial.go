@@ -5,16 +5,16 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/text"
 )
 
 var (
-	e164        = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
-	wordPattern = regexp.MustCompile(`[A-Za-z0-9]+`)
+	e164        = text.NewPattern(`^\+[1-9][0-9]{6,14}$`)
+	wordPattern = text.NewPattern(`[A-Za-z0-9]+`)
 )
 
 // Test sends a message without a real code through each provider of a channel, and reports each result.

@@ -6,11 +6,11 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/text"
 )
 
 // loaderUpdater replaces the boot loader with the running image's. The new one must first boot this machine once,
@@ -40,7 +40,7 @@ const (
 // trialEntry sorts before the kernel images until it has been tried. It has no options, which would change PCR 12.
 const trialEntry = "title New boot loader\nsort-key loader\nefi " + trialLoader + "\n"
 
-var loaderMark = regexp.MustCompile(`#### LoaderInfo: ([ -~]+?) ####`)
+var loaderMark = text.NewPattern(`#### LoaderInfo: ([ -~]+?) ####`)
 
 // findLoaderVersion returns the name and version in systemd-boot's file. It is empty for any other content.
 func findLoaderVersion(content string) string {

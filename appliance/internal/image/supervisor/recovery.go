@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"regexp"
 	"time"
 
 	"strongroom.internal/api/typed"
@@ -14,6 +13,7 @@ import (
 	"strongroom.internal/appliance/internal/node/nodereport"
 	"strongroom.internal/appliance/internal/node/recoverykey"
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm/tpm"
 )
 
@@ -209,4 +209,4 @@ func (c *console) askRecoveryKey() error {
 	}
 }
 
-var plainID = regexp.MustCompile(`^\w[\w.-]{0,127}$`)
+var plainID = text.NewPattern(`^\w[\w.-]{0,127}$`)

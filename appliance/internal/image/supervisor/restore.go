@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"strongroom.internal/appliance/internal/base/httpserver"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/nodereport"
+	"strongroom.internal/cluster/text"
 )
 
 // lastNodeRestore runs `strongroom restore` on the only node that is left. Operators have no shell here, so it offers
@@ -45,7 +45,7 @@ const (
 )
 
 // tooFewApprovals matches the command's refusal if all signatures are good, and more are needed.
-var tooFewApprovals = regexp.MustCompile(`(?m)^strongroom: (\d+) of (\d+) operators have approved it`)
+var tooFewApprovals = text.NewPattern(`(?m)^strongroom: (\d+) of (\d+) operators have approved it`)
 
 // askRestore begins a restore at the console. Without the operators' signatures, it only stops the node.
 func (c *console) askRestore() error {

@@ -10,11 +10,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"strongroom.internal/cluster/text"
 )
 
 // amazonTransport sends requests for AWS to the configured host. minio-go takes the host from its own table of regions
@@ -29,7 +30,7 @@ type amazonTransport struct {
 const amazonDefaultRegion = "us-east-1"
 
 // signedRegion finds the region in the header Authorization of Signature Version 4.
-var signedRegion = regexp.MustCompile(`/\d{8}/([a-z0-9-]+)/s3/aws4_request`)
+var signedRegion = text.NewPattern(`/\d{8}/([a-z0-9-]+)/s3/aws4_request`)
 
 // isOrdinaryAmazonEndpoint reports whether an endpoint is one of AWS that takes the bucket's name in the path. Those
 // for FIPS, PrivateLink, Outposts and directory buckets are left to minio-go.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"strongroom.internal/appliance/internal/base/httpserver"
 	"strongroom.internal/appliance/internal/base/logqueue"
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/cluster/text"
 )
 
 // healthServer answers monitoring in clear on api.metrics_listen, from the first moment on: it needs no key, so it also
@@ -83,7 +83,7 @@ func (h *healthServer) setHandlers(metrics http.Handler, ready func(context.Cont
 
 // publicReasons finds the fixed phrases and the error codes in the reason why a module or an address can't be used.
 // The rest may have labels and paths, and anybody may ask for /readyz.
-var publicReasons = regexp.MustCompile(strings.Join([]string{
+var publicReasons = text.NewPattern(strings.Join([]string{
 	`the test of [\w /-]+ fails`, `it computes wrong \w+`, `it can't open what it has just sealed`,
 	`it has closed the session`, `it has not answered`, `its process (has ended|doesn't answer)`,
 	`finding the token`, `cleared or replaced`, `(CKR_|CKR 0x|TPM_RC_)\w+`,

@@ -6,11 +6,11 @@ import (
 	"encoding/base32"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/text"
 )
 
 // Digest is the first half of a SHA-256. An attacker needs a second preimage, so 128 bits are enough.
@@ -74,7 +74,7 @@ const (
 
 var (
 	codeEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
-	codePrefix   = regexp.MustCompile(nodePrefix + "|" + operatorPrefix + "|" + clusterPrefix + "|" + clientPrefix)
+	codePrefix   = text.NewPattern(nodePrefix + "|" + operatorPrefix + "|" + clusterPrefix + "|" + clientPrefix)
 )
 
 func formatCode(prefix string, code any) string {

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"strings"
 	"sync/atomic"
 
 	"github.com/go-ldap/ldap/v3"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/text"
 )
 
 // Config describes a directory. Errors name its fields by the keys of the table [ldap] in a connector's configuration.
@@ -72,7 +72,7 @@ const (
 	namePlaceholder = "{name}"
 )
 
-var attributeNamePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
+var attributeNamePattern = text.NewPattern(`^[A-Za-z][A-Za-z0-9-]*$`)
 
 // Problems lists everything that is wrong.
 func (c Config) Problems() (problems []error) {

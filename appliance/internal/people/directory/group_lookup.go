@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/cluster/text"
 )
 
 // Group is a group as the directory has it now.
@@ -51,7 +52,7 @@ func groupFromEntry(entry *ldap.Entry) Group {
 	return group
 }
 
-var groupIDPattern = regexp.MustCompile(`^(?i)\{?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\}?$`)
+var groupIDPattern = text.NewPattern(`^(?i)\{?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\}?$`)
 
 // IsGroupID reports whether a text is an objectGUID or an entryUUID.
 func IsGroupID(text string) bool { return groupIDPattern.MatchString(text) }

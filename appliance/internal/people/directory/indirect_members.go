@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/cluster/text"
 )
 
 // indirectMembers are those whom a group of OpenLDAP names in a form that a search for their name can miss.
@@ -18,7 +19,7 @@ type indirectMembers struct {
 }
 
 // uniqueIdentifierPattern matches the optional end of a uniqueMember: RFC 4517, "Name and Optional UID".
-var uniqueIdentifierPattern = regexp.MustCompile(`#'[01]*'B$`)
+var uniqueIdentifierPattern = text.NewPattern(`#'[01]*'B$`)
 
 const localURLPrefix = "ldap:///"
 

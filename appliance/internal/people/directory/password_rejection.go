@@ -3,10 +3,11 @@ package directory
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/cluster/text"
 )
 
 // PasswordRejection names the reason why the directory doesn't take a new password. The portal has a text for each.
@@ -61,7 +62,7 @@ var errReadOnlyServer = errors.New("the directory server is read-only, and can't
 	"urls needs a server that can be written to")
 
 // readOnlyPattern matches the texts of an OpenLDAP server that takes no writes, and names no other server.
-var readOnlyPattern = regexp.MustCompile(`^shadow context|operation restricted$`)
+var readOnlyPattern = text.NewPattern(`^shadow context|operation restricted$`)
 
 // explainPasswordError translates the answer to a write. It quotes nothing that the server said, because that can have the password.
 func explainPasswordError(err error) error {

@@ -2,12 +2,13 @@ package directory
 
 import (
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/cluster/text"
 )
 
 // Refusal is an error with which the directory has decided against a person. After any other error, nothing is decided. Its text
@@ -120,7 +121,7 @@ func numberOf(entry *ldap.Entry, attribute string) int64 {
 }
 
 // windowsCodePattern finds the Windows error code in Active Directory's text for a refused bind.
-var windowsCodePattern = regexp.MustCompile(`\bdata ([0-9a-f]+),`)
+var windowsCodePattern = text.NewPattern(`\bdata ([0-9a-f]+),`)
 
 // refusalByWindowsCode has codes of [MS-ERREF], Section 2.2, in hexadecimal.
 var refusalByWindowsCode = map[string]Refusal{

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/cluster/text"
 )
 
 const (
@@ -28,7 +29,7 @@ func allOf(filters ...string) string { return "(&" + strings.Join(filters, "") +
 
 func anyOf(filters ...string) string { return "(|" + strings.Join(filters, "") + ")" }
 
-var nameTermPattern = regexp.MustCompile(`\([^()]*\{name\}[^()]*\)`)
+var nameTermPattern = text.NewPattern(`\([^()]*\{name\}[^()]*\)`)
 
 // filterForAnyName matches the entries that the filter finds for some name.
 func (c Config) filterForAnyName() string {

@@ -3,8 +3,9 @@ package letters
 import (
 	"encoding/base64"
 	"net/url"
-	"regexp"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // Mail filters replace a link with one of their own, which has the original in it.
@@ -15,12 +16,12 @@ const maxRewrites = 4
 
 var (
 	// Safe Links has the original in the parameter url, and the first form of Proofpoint's URL Defense in u.
-	parameterPattern = regexp.MustCompile(`^[^#]*?[?&;](?:url|u)=(https?(?:%3[Aa]|:)[^&#]*)`)
+	parameterPattern = text.NewPattern(`^[^#]*?[?&;](?:url|u)=(https?(?:%3[Aa]|:)[^&#]*)`)
 	// The second form writes - for %, and _ for /.
-	proofpointV2Pattern = regexp.MustCompile(`^[^#]*?/v2/url\?u=([^&#]*)`)
+	proofpointV2Pattern = text.NewPattern(`^[^#]*?/v2/url\?u=([^&#]*)`)
 	// The third form has stars in the place of some characters, which follow in base64url.
-	proofpointV3Pattern = regexp.MustCompile(`^[^#]*?/v3/__(.+)__;([\w-]*)!`)
-	starPattern         = regexp.MustCompile(`\*\*[\w-]|\*`)
+	proofpointV3Pattern = text.NewPattern(`^[^#]*?/v3/__(.+)__;([\w-]*)!`)
+	starPattern         = text.NewPattern(`\*\*[\w-]|\*`)
 )
 
 // restoreLink undoes what mail filters have done to a link. Any other text stays as it is.

@@ -14,7 +14,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -49,8 +48,8 @@ const (
 )
 
 var (
-	tenantPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$`)
-	bearerPattern = regexp.MustCompile(`^[!-~]+$`)
+	tenantPattern = text.NewPattern(`^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$`)
+	bearerPattern = text.NewPattern(`^[!-~]+$`)
 )
 
 // tokenSource gets access tokens for one mailbox, and keeps the last one.

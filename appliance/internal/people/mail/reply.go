@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/textproto"
-	"regexp"
 	"strings"
 	"time"
+
+	"strongroom.internal/cluster/text"
 )
 
 // Rejection is an error about one message or its recipient. Other messages may still go through.
@@ -41,13 +42,13 @@ const (
 // These replies are about the sender, at any step. The sources are Microsoft's
 // learn.microsoft.com/exchange/troubleshoot/send-emails/smtp-submission-improvements and Google's support.google.com/a/answer/3726730.
 var (
-	quotaReply = regexp.MustCompile(`^(554 5\.2\.2|550 5\.4\.5)\b|^554 5\.2\.0 .*QuotaExceeded|^5.*Daily SMTP relay`)
-	busyReply  = regexp.MustCompile(`^(421|432|454) |^451 4\.7\.500 |(?i)^4.*(limit exceeded|server busy|throttl)`)
+	quotaReply = text.NewPattern(`^(554 5\.2\.2|550 5\.4\.5)\b|^554 5\.2\.0 .*QuotaExceeded|^5.*Daily SMTP relay`)
+	busyReply  = text.NewPattern(`^(421|432|454) |^451 4\.7\.500 |(?i)^4.*(limit exceeded|server busy|throttl)`)
 )
 
 // senderRefusal matches the refusals of the sender that come late: Postfix gives them when it gets the recipient, and Exchange after
 // the message.
-var senderRefusal = regexp.MustCompile(strings.Join([]string{
+var senderRefusal = text.NewPattern(strings.Join([]string{
 	`^530 `,               // it wants a sign-in: RFC 4954
 	`^5\d\d 5\.1\.[78]\b`, // a bad sender: RFC 3463
 	`^5\d\d 5\.(7\.60|2\.252)\b`,
@@ -56,11 +57,11 @@ var senderRefusal = regexp.MustCompile(strings.Join([]string{
 }, "|"))
 
 // relayDenial matches a server that doesn't pass our mail on. The reply doesn't say whether that holds for one domain, or for all.
-var relayDenial = regexp.MustCompile(`(?i)^5\d\d 5\.7\.(54|64)\b|^5.*\s(relay(ing)? (access )?(denied|not (permitted|allowed))|` +
+var relayDenial = text.NewPattern(`(?i)^5\d\d 5\.7\.(54|64)\b|^5.*\s(relay(ing)? (access )?(denied|not (permitted|allowed))|` +
 	`(unable|not permitted) to relay|credentials for relay|blocked using|banned sending IP)`)
 
 // mailboxDenial is Exchange's reply to an application without rights to the sender's mailbox. Despite its code, waiting doesn't help.
-var mailboxDenial = regexp.MustCompile(`(?i)^430 4\.2\.0 .*mailbox logon failure`)
+var mailboxDenial = text.NewPattern(`(?i)^430 4\.2\.0 .*mailbox logon failure`)
 
 // classify says whom the server's reply is about. It leaves other errors, and nil, as they are.
 func classify(at step, err error) error {

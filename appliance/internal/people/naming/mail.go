@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strconv"
 	"sync"
+
+	"strongroom.internal/cluster/text"
 )
 
 var (
@@ -13,7 +15,7 @@ var (
 		return regexp.MustCompile(`^[\pL\pM\pN\p{So} '’(),•_+&#-]{1,64}$`)
 	})
 	// phoneNumber matches seven digits, however they are grouped. Phones make links of those too.
-	phoneNumber = regexp.MustCompile(`(\pN[^\pL\pN]*){7}`)
+	phoneNumber = text.NewPattern(`(\pN[^\pL\pN]*){7}`)
 )
 
 // QuoteForMail puts a name in quotes, so that it can't pass for our text. It returns "" for a name that could become

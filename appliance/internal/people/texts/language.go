@@ -3,13 +3,14 @@ package texts
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/text/feature/plural"
 	"golang.org/x/text/language"
+
+	"strongroom.internal/cluster/text"
 )
 
 // Language puts messages into one language.
@@ -34,8 +35,8 @@ const (
 )
 
 var (
-	placeholderPattern = regexp.MustCompile(`\{\w+\}`)
-	markPattern        = regexp.MustCompile(`(?s)^([^\[\]]*)\[([^\[\]]+)\]([^\[\]]*)$`)
+	placeholderPattern = text.NewPattern(`\{\w+\}`)
+	markPattern        = text.NewPattern(`(?s)^([^\[\]]*)\[([^\[\]]+)\]([^\[\]]*)$`)
 
 	pluralForms = map[plural.Form]string{
 		plural.Zero: "zero", plural.One: "one", plural.Two: "two", plural.Few: "few", plural.Many: "many", plural.Other: otherForm,

@@ -12,13 +12,13 @@ import (
 	"maps"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"strongroom.internal/appliance/internal/people/texts"
+	"strongroom.internal/cluster/text"
 )
 
 //go:embed static
@@ -44,7 +44,7 @@ const (
 	releasePlaceholder = "{release}"
 )
 
-var bordersLine = regexp.MustCompile(`(?m)^<path id="borders".*\n`)
+var bordersLine = text.NewPattern(`(?m)^<path id="borders".*\n`)
 
 // buildFiles returns all that the app loads in the default language, by name.
 func (c Config) buildFiles() map[string][]byte {

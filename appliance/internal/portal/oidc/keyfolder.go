@@ -12,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/text"
 	"strongroom.internal/hsm"
 )
 
@@ -63,7 +63,7 @@ func readKeyFolder(dir string, before keyFolder) (keyFolder, error) {
 }
 
 // lineMargins matches what a mail or a chat adds around the lines of a file.
-var lineMargins = regexp.MustCompile(`[\s\x{a0}]*[\r\n][\s\x{a0}]*`)
+var lineMargins = text.NewPattern(`[\s\x{a0}]*[\r\n][\s\x{a0}]*`)
 
 func readPublicKeys(path string) (keySchedule, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {

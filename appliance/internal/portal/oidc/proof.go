@@ -8,13 +8,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"strongroom.internal/cluster/text"
 )
 
 var (
@@ -133,7 +134,7 @@ func (c *Client) readHint(s *verifiedJWT) (Person, *Error) {
 	return s.Person, nil
 }
 
-var tenantIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var tenantIDPattern = text.NewPattern(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // isIssuerOfGuests reports whether issuer is HintIssuer with another tenant's id in the place of HintTenant. Entra ID signs for all
 // tenants with the same keys, so the client must name the tid and the aud that tie such a hint to its own tenant.

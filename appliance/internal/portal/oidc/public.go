@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // A public client is a command line or an app, which can keep no secret: RFC 8252. Any program on the person's device can claim its id.
@@ -44,7 +45,7 @@ func (c *Client) checkReturnAddress(text string) error {
 	return nil
 }
 
-var loopbackPortPattern = regexp.MustCompile(`^(http://(?:127\.0\.0\.1|\[::1\])):([1-9][0-9]{0,4})([/?].*)?$`)
+var loopbackPortPattern = text.NewPattern(`^(http://(?:127\.0\.0\.1|\[::1\])):([1-9][0-9]{0,4})([/?].*)?$`)
 
 // withoutLoopbackPort removes the port from a URL whose host is a loopback IP address.
 // It doesn't change localhost, because a name can resolve to another address.

@@ -7,10 +7,11 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"strongroom.internal/cluster/text"
 )
 
 // DefaultHosts are the push services of Safari, Chrome, Chromium, Firefox and Edge.
@@ -29,7 +30,7 @@ const (
 	maxHosts  = 32
 )
 
-var hostNamePattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)*[a-z]([a-z0-9-]*[a-z0-9])?$`)
+var hostNamePattern = text.NewPattern(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)*[a-z]([a-z0-9-]*[a-z0-9])?$`)
 
 func parseAllowedHosts(public, private []string) (hosts allowedHosts, problems []error) {
 	if count := len(public) + len(private); count == 0 || count > maxHosts {

@@ -4,9 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"time"
+
+	"strongroom.internal/cluster/text"
 )
 
 // result says how a push has ended.
@@ -54,7 +55,7 @@ func judgeAnswer(status int, header http.Header, body []byte, now time.Time) res
 	return result{outcome: outcomeRefused, err: err}
 }
 
-var reasonPattern = regexp.MustCompile(`^[A-Za-z]{1,40}$`)
+var reasonPattern = text.NewPattern(`^[A-Za-z]{1,40}$`)
 
 // findReason returns Apple's reason or Mozilla's errno. It takes no free text, because that may quote the endpoint.
 func findReason(body []byte) string {

@@ -2,14 +2,15 @@ package tokenrecord
 
 import (
 	"encoding/base32"
-	"regexp"
+
+	"strongroom.internal/cluster/text"
 )
 
 // maxPlaceholderValues is the most different bytes that a placeholder has. Eight characters of base32 are five bytes.
 // A random seed of ten bytes has so few once in 14 million times, and a longer one practically never.
 const maxPlaceholderValues = 5
 
-var placeholderWord = regexp.MustCompile(`REDACTED|REMOVED|HIDDEN|MASKED|CHANGEME|PLACEHOLDER|UNKNOWN|ENCRYPTED|DONOTUSE|YOURSECRET`)
+var placeholderWord = text.NewPattern(`REDACTED|REMOVED|HIDDEN|MASKED|CHANGEME|PLACEHOLDER|UNKNOWN|ENCRYPTED|DONOTUSE|YOURSECRET`)
 
 // isPlaceholder recognises what people and programs write in place of a seed, such as XXXXXXXX, zeros or REDACTED.
 func isPlaceholder(seed []byte) bool {
