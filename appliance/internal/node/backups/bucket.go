@@ -23,6 +23,8 @@ import (
 type bucket struct {
 	client       *minio.Client
 	name, prefix string
+	// resumeTimeout is how long a download tries to get more of a file.
+	resumeTimeout time.Duration
 }
 
 const (
@@ -76,7 +78,7 @@ func openBucket(c *config.Backup, path string, tries int, tune func(*http.Transp
 	if prefix != "" {
 		prefix = strings.TrimSuffix(prefix, "/") + "/"
 	}
-	return &bucket{client, name, prefix}, nil
+	return &bucket{client: client, name: name, prefix: prefix, resumeTimeout: stallTimeout}, nil
 }
 
 func (b *bucket) list(ctx context.Context) (names []string, err error) {
@@ -90,11 +92,11 @@ func (b *bucket) list(ctx context.Context) (names []string, err error) {
 }
 
 func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {
-	return b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	return &download{ctx: ctx, bucket: b, key: b.prefix + name}, nil
 }
 
 // put needs no temporary name, which a lock would refuse to delete: an object appears only when its upload is complete,
-// and the service compares each part with its checksum. Reading it back finds a service that has lost it all the same.
+// and the service compares each part with its checksum, unless it is Google's. Reading it back finds what is lost all the same.
 func (b *bucket) put(ctx context.Context, name scheduledName, content io.Reader) (fileStamp, error) {
 	b.removeLeftovers(ctx, name)
 

@@ -61,6 +61,7 @@ func bucketWith(t *testing.T, endpoint string, patience time.Duration, q quirk) 
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.resumeTimeout = patience
 	return b
 }
 
@@ -180,6 +181,12 @@ func TestBucketThatStalls(t *testing.T) {
 	b := bucketWith(t, "", 50*time.Millisecond, func(w http.ResponseWriter, r *http.Request) bool {
 		switch {
 		case isPart(r): // reads none of it
+		case r.Header.Get("Range") != "":
+			w.Header().Set("Content-Length", "900")
+			w.Header().Set("Content-Range", "bytes 100-999/1000")
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			w.WriteHeader(http.StatusPartialContent)
+			w.(http.Flusher).Flush()
 		case r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/a"):
 			w.Header().Set("Content-Length", "1000")
 			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
@@ -193,6 +200,7 @@ func TestBucketThatStalls(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
+	b.resumeTimeout = time.Millisecond
 	f, err := b.open(ctx, "a")
 	if err != nil {
 		t.Fatal(err)

@@ -232,9 +232,12 @@ func isMadeBefore(a, b *backup.About) bool {
 // Read decrypts them for fn, which also gets the rest of the configuration. The module must have the keys of the cluster.
 func (c *Chain) Read(
 	ctx context.Context, pool *hsm.Pool, cfg engine.Config, say func(string, ...any), fn func(engine.Config, []engine.BackupFile) error,
-) error {
+) (err error) {
 	key := func(message []byte) ([]byte, error) { return pool.BackupKey(ctx, message) }
 	files := make([]engine.BackupFile, len(c.Paths))
+	sources := make([]failureRecorder, len(c.Paths))
+	defer func() { err = preferTransferFailure(err, c.Paths, sources) }() // after the readers have stopped
+
 	for i, path := range c.Paths {
 		f, err := c.Open(ctx, i)
 		if err != nil {
@@ -245,7 +248,8 @@ func (c *Chain) Read(
 		if c.BeforeKeyUse != nil {
 			c.BeforeKeyUse(c.about[i])
 		}
-		content, err := backup.Open(f, key)
+		sources[i].Reader = f
+		content, err := backup.Open(&sources[i], key)
 		if errors.Is(err, hsm.ErrNoKey) {
 			err = explainMissingKey(ctx, pool, c.about[i].Seed.KeyVersion, err)
 		} else if errors.Is(err, hsm.ErrTag) {
@@ -255,6 +259,9 @@ func (c *Chain) Read(
 			return fmt.Errorf("opening %s: %w", path, err)
 		}
 
+		if remote, isRemote := f.(*download); isRemote { // until its turn has come
+			remote.pause()
+		}
 		decrypted := newReadAhead(content)
 		defer decrypted.Close()
 		progress := &progressWriter{say: say, label: "of " + path + " read"}
@@ -271,6 +278,16 @@ func (c *Chain) Read(
 		return fmt.Errorf("reading %s: %w", strings.Join(c.Paths, " and "), err)
 	}
 	return nil
+}
+
+// preferTransferFailure replaces the damage that a reader has made of a failed transfer.
+func preferTransferFailure(err error, paths []string, sources []failureRecorder) error {
+	for i, source := range sources {
+		if err != nil && source.failure != nil {
+			return fmt.Errorf("reading %s: %w", paths[i], source.failure)
+		}
+	}
+	return err
 }
 
 // explainMissingKey says why a module lacks the key of a backup, whose seed is sealed under a version of the wrapping key.

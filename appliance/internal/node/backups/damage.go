@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-
 	"strongroom.internal/cluster/backup"
 )
 
@@ -35,9 +33,8 @@ func readStamp(ctx context.Context, in store, name string) (stamp fileStamp, err
 			return stamp, err
 		}
 		return fileStamp{size: info.Size(), modified: info.ModTime()}, nil
-	case *minio.Object:
-		info, err := f.Stat()
-		return fileStamp{size: info.Size, etag: info.ETag}, err
+	case *download:
+		return f.readStamp()
 	}
 	return stamp, nil
 }
@@ -51,7 +48,7 @@ func (s *Schedule) dropDamaged(ctx context.Context, in store, present backup.Abo
 		}
 
 		err := s.verifyUnlessUnchanged(ctx, in, b.name)
-		if errors.Is(err, ErrFolderStalled) { // that says nothing about the file
+		if IsUnreachable(err) {
 			return fmt.Errorf("reading %s: %w", b.name, err)
 		}
 		if err != nil {

@@ -30,7 +30,7 @@ type Drill struct {
 	// Fetched is where a node has read the files, if it has sent them. The caller sets it.
 	Fetched *backups.Origin
 
-	// IsInconclusive says that nothing was tried, because of a wrong path, say.
+	// IsInconclusive says that the backup wasn't tried, because of a wrong path or a failed download, say.
 	IsInconclusive bool
 
 	basis        *machine.RestoreBasis // of the backup's state
@@ -97,6 +97,7 @@ func (s *Safe) RunDrill(ctx context.Context, d *Drill, bucket *config.Backup, na
 
 	var sample seedSample
 	contents, err := s.readBackup(ctx, d.Files, backupVisitor{addRecord: sample.addRecord})
+	d.IsInconclusive = backups.IsUnreachable(err)
 	if contents != nil && contents.Level > machine.Known { // its records would look damaged
 		d.IsInconclusive = true
 		return fmt.Errorf("the backup has feature level %d, and this program knows %d. "+
