@@ -26,9 +26,7 @@ import (
 // webhook-id.
 
 const (
-	maxDeliveries           = 64 // accounts that are being posted for at once
-	maxDeliveriesPerWebhook = 16 // of them, for one tenant and destination; 1 while that takes nothing
-	deliverEvery            = time.Second
+	deliverEvery = hangsAfter
 	// A backlog can take long to read. So the leader rests ten times as long before it reads it again. The other nodes rest for
 	// followerRest: otherwise each notice would have them look whether they lead.
 	followerRest = 50 * time.Millisecond
@@ -73,14 +71,66 @@ type webhookKey struct {
 
 func (q queueKey) webhook() webhookKey { return webhookKey{q.tenant, q.to} }
 
-// maxParallelPosts returns for how many accounts a webhook may be posted to at once. A failing webhook gets one. Otherwise a
-// tenant whose service hangs, with thousands of accounts that wait, would have all places, and the others' codes would not be
-// sent. The caller holds mu.
-func (d *deliveryState) maxParallelPosts(h webhookKey) int {
-	if last := d.lastFailure[h]; last != nil && !isNoticeRejected(last) {
-		return 1
+// isFailing reports whether a webhook takes nothing. The caller holds mu.
+func (d *deliveryState) isFailing(h webhookKey) bool {
+	last := d.lastFailure[h]
+	return last != nil && !isNoticeRejected(last)
+}
+
+// countPosts returns the places that are taken, and forgets old queues. The caller holds mu.
+func (d *deliveryState) countPosts(now time.Time) *places {
+	taken := &places{byWebhook: map[webhookKey]postCount{}}
+	for q, state := range d.queues {
+		if state.busy {
+			taken.take(q.webhook(), !state.progress.hangs(now), state.failures > 0 && !state.ahead)
+		} else if now.After(state.next.Add(maxRetryDelay)) { // its notices are gone, or they are tried as if they were new
+			delete(d.queues, q)
+		}
 	}
-	return maxDeliveriesPerWebhook
+	return taken
+}
+
+// chooseDue returns the notices whose delivery begins now, and the webhooks that have any. First tries get their places
+// before repeats. It reads each backlog only up to the first account that has to wait for a place: else a long one slows
+// down its own delivery. The caller holds mu.
+func (d *deliveryState) chooseDue(r machine.State, now time.Time) (map[queueKey][]machine.Numbered, map[webhookKey]bool, error) {
+	taken, waits := d.countPosts(now), map[webhookKey]bool{}
+	due, repeats := map[queueKey][]machine.Numbered{}, map[webhookKey][]queueKey{}
+	err := r.Pending(func(tenant string, to machine.Destination, notice machine.Numbered) bool {
+		q := queueKey{tenant, notice.Notice.Account, to}
+		h, state := q.webhook(), d.queues[q]
+		waits[h] = true
+
+		isRepeat := state != nil && !now.Before(state.next)
+		switch {
+		case due[q] != nil:
+		case !taken.hasRoom(h, d.isFailing(h), false) || !d.pausedUntil[h].IsZero():
+			return false
+		case state != nil && (state.busy || now.Before(state.next) && notice.Number <= state.skippedUpTo):
+			return true
+		case isRepeat && len(repeats[h]) == maxRepeatsPerWebhook:
+			return true
+		case isRepeat:
+			repeats[h] = append(repeats[h], q)
+		default:
+			taken.take(h, true, false)
+		}
+		if len(due[q]) < maxNoticesPerDelivery {
+			due[q] = append(due[q], notice)
+		}
+		return true
+	})
+
+	for h, queues := range repeats {
+		for _, q := range queues {
+			if taken.hasRoom(h, d.isFailing(h), true) {
+				taken.take(h, true, true)
+			} else {
+				delete(due, q)
+			}
+		}
+	}
+	return due, waits, err
 }
 
 // runNoticeDelivery posts pending notices while this node leads, until ctx ends.
@@ -116,45 +166,17 @@ func (n *Node) runNoticeDelivery(ctx context.Context) {
 
 func (n *Node) isLeader() bool { return n.Members.Status().Leader == n.NodeID }
 
-// startDeliveries starts what is due and not under way. It reads each backlog only up to the first account that has to wait
-// for a place: else a long one slows down its own delivery.
+// startDeliveries starts what is due and not under way.
 func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, again chan<- struct{}) error {
 	d := &n.delivery
 	d.mu.Lock() // before reading: a queue whose notices were delivered since would look idle, and get them again
 	defer d.mu.Unlock()
 	now := time.Now()
-	busy, at := 0, map[webhookKey]int{}
-	for q, state := range d.queues {
-		if state.busy {
-			busy++
-			at[q.webhook()]++
-		} else if now.After(state.next.Add(maxRetryDelay)) { // its notices are gone, or they are tried as if they were new
-			delete(d.queues, q)
-		}
-	}
 	maps.DeleteFunc(d.pausedUntil, func(_ webhookKey, until time.Time) bool { return now.After(until) })
-	waits, due := map[webhookKey]bool{}, map[queueKey][]machine.Numbered{}
-	_, err := View(n, func(r machine.State) (any, error) {
-		return nil, r.Pending(func(tenant string, to machine.Destination, notice machine.Numbered) bool {
-			q := queueKey{tenant, notice.Notice.Account, to}
-			h := q.webhook()
-			waits[h] = true
-			if due[q] == nil {
-				if busy >= maxDeliveries || at[h] >= d.maxParallelPosts(h) || !d.pausedUntil[h].IsZero() {
-					return false
-				}
-				state := d.queues[q]
-				if state != nil && (state.busy || now.Before(state.next) && notice.Number <= state.skippedUpTo) {
-					return true
-				}
-				busy++
-				at[h]++
-			}
-			if len(due[q]) < maxNoticesPerDelivery {
-				due[q] = append(due[q], notice)
-			}
-			return true
-		})
+	var waits map[webhookKey]bool
+	due, err := View(n, func(r machine.State) (due map[queueKey][]machine.Numbered, err error) {
+		due, waits, err = d.chooseDue(r, now)
+		return due, err
 	})
 	if err != nil {
 		return err
@@ -169,6 +191,7 @@ func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, aga
 		}
 		state := d.queues[q]
 		state.busy, state.ahead = true, now.Before(state.next)
+		state.progress.begin(PreparingStep)
 		workers.Go(func() {
 			err := n.deliverQueue(ctx, q, list, &state.progress)
 			n.recordDeliveryResult(q, list[len(list)-1].Number, err)

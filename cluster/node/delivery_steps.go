@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http/httptrace"
 	"sync/atomic"
+	"time"
 
 	"strongroom.internal/cluster/machine"
 )
@@ -22,7 +23,16 @@ const (
 )
 
 // deliveryProgress has the step that a delivery has reached.
-type deliveryProgress struct{ step atomic.Uint32 }
+type deliveryProgress struct {
+	step     atomic.Uint32
+	postedAt atomic.Pointer[time.Time] // of the last request
+}
+
+// hangs reports whether the delivery has waited for its receiver for hangsAfter.
+func (p *deliveryProgress) hangs(now time.Time) bool {
+	step := p.currentStep()
+	return (step == ConnectingStep || step == AnsweringStep) && now.Sub(*p.postedAt.Load()) >= hangsAfter
+}
 
 func (p *deliveryProgress) begin(step DeliveryStep) { p.step.Store(uint32(step)) }
 
@@ -30,6 +40,7 @@ func (p *deliveryProgress) currentStep() DeliveryStep { return DeliveryStep(p.st
 
 // beginPosting returns a context whose HTTP request advances the steps.
 func (p *deliveryProgress) beginPosting(ctx context.Context) context.Context {
+	p.postedAt.Store(new(time.Now()))
 	p.begin(ConnectingStep)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { p.begin(AnsweringStep) },

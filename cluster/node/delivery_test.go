@@ -25,6 +25,7 @@ import (
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
 	"strongroom.internal/hsm"
+	"strongroom.internal/tests/hanging"
 )
 
 // hook receives the notices of a tenant.
@@ -374,8 +375,8 @@ func TestAHookThatHangsHoldsUpNobodyElse(t *testing.T) {
 
 	// The posts that began before any failure must all have arrived, or they would count as later ones.
 	nodetest.Eventually(t, func() error {
-		if got := hung.Load(); got < 16 {
-			return fmt.Errorf("%d posts hang, want the 16 that a webhook gets at once", got)
+		if got := hung.Load(); got < 70 {
+			return fmt.Errorf("%d posts hang, want one for each account", got)
 		}
 		return nil
 	})
@@ -505,5 +506,33 @@ func TestACodeForANumberThatDoesntOpenIsDropped(t *testing.T) {
 			return fmt.Errorf("%d notices wait, and their codes are used", n)
 		}
 		return err
+	})
+}
+
+func TestNoticesThatHangHoldUpNoOthers(t *testing.T) {
+	t.Parallel()
+	r, tenant, ended := newRig(t), newTenant(), make(chan struct{})
+	var items sync.Map
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
+		var notice account.Notice
+		_ = json.NewDecoder(request.Body).Decode(&notice)
+		if hanging.Hangs(notice.Account) {
+			<-ended
+		} else if item, isKnown := items.Load(notice.Account); isKnown {
+			item.(hanging.Item).Arrive()
+		}
+	}))
+	defer receiver.Close()
+	defer close(ended)
+	r.post(t, tenant, machine.ToFrontend, receiver.URL)
+	for i := range 20 { // more than a webhook has places
+		r.create(t, tenant, fmt.Sprint("hangs-already-", i))
+		r.begin(t, tenant, fmt.Sprint("hangs-already-", i))
+	}
+
+	hanging.CheckOthersArrive(t, func(item hanging.Item) {
+		items.Store(item.Name, item)
+		r.create(t, tenant, item.Name)
+		r.begin(t, tenant, item.Name)
 	})
 }

@@ -42,6 +42,7 @@ type PushService struct {
 	mu          sync.Mutex
 	serverKeys  map[string]string // by endpoint: the VAPID key for which it was made
 	answers     []PushAnswer
+	hanging     map[string]bool // by endpoint
 	requests    int
 	connections int
 }
@@ -138,9 +139,30 @@ func (s *PushService) Next() Push {
 	}
 }
 
+// HangAt makes the service never answer a push to an endpoint.
+func (s *PushService) HangAt(endpoint string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.hanging == nil {
+		s.hanging = map[string]bool{}
+	}
+	s.hanging[strings.TrimPrefix(endpoint, "https://"+s.Host)] = true
+}
+
+func (s *PushService) hangsAt(path string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hanging[path]
+}
+
 func (s *PushService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	receivedAt := time.Now()
 	body, _ := io.ReadAll(io.LimitReader(r.Body, 1<<20))
+	if s.hangsAt(r.URL.Path) {
+		<-r.Context().Done()
+		return
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++

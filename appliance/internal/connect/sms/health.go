@@ -11,6 +11,7 @@ import (
 type providerHealth struct {
 	mu             sync.Mutex
 	failedAt       time.Time // of the last try, if it failed and the message was not the reason
+	probedAt       time.Time // when a message was last let try it first, since it has failed
 	refusedNumbers []uint64  // hashes of the numbers that the provider has refused since it last took a message
 }
 
@@ -43,4 +44,20 @@ func (h *providerHealth) hasFailedWithin(d time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return time.Since(h.failedAt) < d
+}
+
+// claimTry reports whether a message may try the provider in its usual turn. After a failure, only one in tryLastFor may.
+// Otherwise, all users of those seconds would wait for a provider that is still dead.
+func (h *providerHealth) claimTry() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.failedAt.IsZero() {
+		return true
+	}
+	if time.Since(h.failedAt) < tryLastFor || time.Since(h.probedAt) < tryLastFor {
+		return false
+	}
+
+	h.probedAt = time.Now()
+	return true
 }

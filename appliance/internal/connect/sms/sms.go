@@ -54,7 +54,7 @@ const (
 	// repeat a notice to a blocked number for a day.
 	maxRefusals = 5
 
-	tryLastFor = time.Minute      // a provider that failed is tried last for so long
+	tryLastFor = time.Minute      // a provider that failed is tried last, but by one message in so long
 	unreadyFor = 10 * time.Minute // longer than a node waits between two tries
 )
 
@@ -192,7 +192,7 @@ func (g *Gateway) sendWithinTotal(ctx context.Context, message wire.Message, pro
 func (g *Gateway) providersForChannel(channel string) []*Provider {
 	var first, last []*Provider
 	for _, p := range g.Providers {
-		if _, offers := p.Requests[channel]; offers && p.health.hasFailedWithin(tryLastFor) {
+		if _, offers := p.Requests[channel]; offers && !p.health.claimTry() {
 			last = append(last, p)
 		} else if offers {
 			first = append(first, p)

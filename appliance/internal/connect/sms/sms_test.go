@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/hanging"
 )
 
 const password, code, number = "hunter2hunter2", "392886", "+12025550123"
@@ -215,4 +217,29 @@ func TestTestShowsAnswersWithoutThePassword(t *testing.T) {
 	if got := fmt.Sprint(err); said != "p: taken" || !strings.Contains(got, `401 Unauthorized: "no: /?p=*&to=`) {
 		t.Errorf("%s; %s", said, got)
 	}
+}
+
+func TestNumbersThatHangHoldUpNoOthers(t *testing.T) {
+	t.Parallel()
+	const deadCarrier = "+1212555"
+	ended := make(chan struct{})
+	p, _ := provider(t, func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.FormValue("to"), deadCarrier) {
+			<-ended
+		}
+	})
+	g := gateway(t, p)
+
+	var hung sync.WaitGroup
+	var numbers atomic.Int64
+	defer hung.Wait()
+	defer close(ended)
+	hanging.CheckOthersArrive(t, func(item hanging.Item) {
+		subscriber := fmt.Sprintf("01%02d", numbers.Add(1))
+		if hanging.Hangs(item.Name) {
+			hung.Go(func() { g.deliver(t.Context(), codeFor(item.Name, deadCarrier+subscriber)) })
+		} else if g.deliver(t.Context(), codeFor(item.Name, "+1415555"+subscriber)) == sent {
+			item.Arrive()
+		}
+	})
 }

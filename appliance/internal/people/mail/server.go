@@ -26,7 +26,7 @@ type Config struct {
 	PerMinute, PerDay *int
 }
 
-// Server sends mail, one message at a time. It is safe for concurrent use.
+// Server sends mail, one message at a time, unless the server is slow about a recipient. It is safe for concurrent use.
 type Server struct {
 	config        Config
 	from          *netmail.Address
@@ -34,6 +34,8 @@ type Server struct {
 	startTLS      bool
 	dial          func(ctx context.Context, network, address string) (net.Conn, error)
 	observer      func() (end func(error))
+
+	slow slowRecipients
 
 	bulkTurn chan struct{} // lets one bulk message compete for turn, so that a warning waits for one at most
 	turn     chan struct{} // guards the rest
@@ -150,12 +152,23 @@ func (s *Server) Close() {
 
 // sendAtPace tries a message once. Others have the connection while it waits.
 func (s *Server) sendAtPace(ctx context.Context, m Message) error {
+	if s.slow.mustWait(m.To) {
+		return s.nameServerIn(errRecipientHangs)
+	}
+
 	for {
 		if err := acquire(ctx, s.turn); err != nil {
 			return err
 		}
 		wait, err := s.sendIfDue(ctx, m)
 		release(s.turn)
+
+		if message, isSetAside := errors.AsType[*setAside](err); isSetAside {
+			err = s.awaitSetAside(message)
+			s.turn <- struct{}{}
+			err = s.recordOutcome(ctx, m, err)
+			release(s.turn)
+		}
 		if wait <= 0 {
 			return err
 		}
@@ -174,18 +187,28 @@ func (s *Server) sendIfDue(ctx context.Context, m Message) (wait time.Duration, 
 	if wait, err := s.pace.delay(now, m.Bulk); wait > 0 || err != nil {
 		return wait, err
 	}
-	err = s.transact(ctx, func(c *session) error { return c.transfer(m.To, m.encode(s.from, now)) })
+	err = s.transact(ctx, func(c *session) error { return s.transferOrSetAside(c, m.To, m.encode(s.from, now)) })
+	s.pace.recordTry(now, m.Bulk)
+	if _, isSetAside := errors.AsType[*setAside](err); isSetAside {
+		return 0, err
+	}
+	return 0, s.recordOutcome(ctx, m, err)
+}
+
+// recordOutcome notes how a message has ended, and returns the error for its sender. The caller has the turn.
+func (s *Server) recordOutcome(ctx context.Context, m Message, err error) error {
 	if err == nil {
 		s.lastRecipient = m.To
 	} else if isRelayDenial(err) { // one foreign address must not stop the mail for everybody else
 		err = cmp.Or(s.probeRelay(ctx), err)
 	}
-	s.pace.recordTry(now, m.Bulk)
 	if err == nil && m.Bulk {
-		s.pace.recordBulk(now)
+		s.pace.recordBulk(time.Now())
 	}
+
+	s.slow.recordOutcome(m.To, err)
 	s.pause = s.pause.after(err, time.Now())
-	return 0, err
+	return err
 }
 
 // transact names the sender, and calls rest. It keeps the connection unless the server has failed. The caller has the turn.
@@ -198,6 +221,11 @@ func (s *Server) transact(ctx context.Context, rest func(*session) error) error 
 	err := s.beginMessage(ctx)
 	if err == nil {
 		err = rest(s.session)
+	}
+	if _, isSetAside := errors.AsType[*setAside](err); isSetAside {
+		report(nil)
+		s.session = nil
+		return err
 	}
 	_, isRejected := errors.AsType[Rejection](err)
 	if isRejected { // the server works
@@ -214,6 +242,10 @@ func (s *Server) transact(ctx context.Context, rest func(*session) error) error 
 	if errors.Is(err, errRefused) && s.tokens != nil {
 		s.tokens.forget() // a permission that is granted later is only in a new token
 	}
+	return s.nameServerIn(err)
+}
+
+func (s *Server) nameServerIn(err error) error {
 	if err != nil {
 		return fmt.Errorf("mail server %s: %w", s.address, err)
 	}

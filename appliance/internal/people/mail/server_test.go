@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/textproto"
 	"slices"
@@ -81,6 +82,13 @@ func (p *provider) serve(c *textproto.Conn) {
 		}
 		if command == "RCPT" {
 			recipient = strings.Trim(argument[len("TO:"):], "<>")
+		}
+		if command == "RCPT" && strings.HasPrefix(recipient, "hangs") {
+			_, _ = io.Copy(io.Discard, c.R)
+			return
+		}
+		if command == "RCPT" && strings.HasPrefix(recipient, "slow") {
+			<-time.After(20 * time.Second)
 		}
 		reply = p.answer(command, argument)
 	}

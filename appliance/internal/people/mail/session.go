@@ -6,9 +6,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/smtp"
 	"net/textproto"
+	"os"
 	"time"
 )
 
@@ -102,11 +104,17 @@ func (c *session) nameSender(address string) error {
 	return nil
 }
 
-// transfer finishes a message.
-func (c *session) transfer(recipient string, content []byte) error {
-	if err := c.client.Rcpt(recipient); err != nil {
-		return classify(stepRecipient, err)
+// nameRecipient takes a server's silence as a fault of that address, because the server has just answered.
+func (c *session) nameRecipient(address string) error {
+	err := c.client.Rcpt(address)
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) {
+		return errRecipientHangs
 	}
+	return classify(stepRecipient, err)
+}
+
+// sendContent finishes a message.
+func (c *session) sendContent(content []byte) error {
 	w, err := c.client.Data()
 	if err == nil {
 		_, err = w.Write(content)

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/hanging"
 )
 
 const (
@@ -321,5 +322,22 @@ func TestFirstTrySurvivesALostReplyOfTheCluster(t *testing.T) {
 
 		n.change(func() { n.losesReply = true })
 		n.requireAcceptedWithin(leaseTime+2*atOnce, n.add("good", wire.LogoutNew, 1))
+	})
+}
+
+func TestLogoutsThatHangHoldUpNoOthers(t *testing.T) {
+	runInNetwork(t, func(n *network) {
+		n.startPortal()
+		hanging.CheckOthersArrive(n.t, func(item hanging.Item) {
+			if hanging.Hangs(item.Name) {
+				n.add("hanging", wire.LogoutNew, 1)
+				return
+			}
+			logout := n.add("good", wire.LogoutNew, 1)[0]
+			for isAccepted := false; !isAccepted; <-time.After(signingTime) {
+				n.change(func() { isAccepted = logout.isAccepted })
+			}
+			item.Arrive()
+		})
 	})
 }

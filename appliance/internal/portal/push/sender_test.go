@@ -9,9 +9,11 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"strongroom.internal/tests/hanging"
 	"strongroom.internal/tests/rig"
 )
 
@@ -197,4 +199,25 @@ func TestVAPIDTokenIsKeptForAnHourAndRenewedWithinADay(t *testing.T) {
 	if after(time.Hour, "https://b.example") == first || after(tokenLife/2, "https://a.example") == first {
 		t.Error("it is kept for another service, or for too long")
 	}
+}
+
+func TestPushesThatHangHoldUpNoOthers(t *testing.T) {
+	t.Parallel()
+	r := newPushRig(t)
+	dead := r
+	dead.browser = r.service.Subscribe(r.sender.PublicKey())
+	r.service.HangAt(dead.browser.Endpoint)
+
+	var hung sync.WaitGroup
+	defer hung.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	hanging.CheckOthersArrive(t, func(item hanging.Item) {
+		if hanging.Hangs(item.Name) {
+			hung.Go(func() { dead.send(ctx, time.Minute) })
+		} else if r.send(ctx, time.Minute).outcome == outcomeSent {
+			r.service.Next()
+			item.Arrive()
+		}
+	})
 }
