@@ -2,6 +2,8 @@ package engine
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,9 +17,13 @@ const (
 	maxElectionTimeout = 20 * time.Second
 )
 
-// adaptElectionTimeout lets a candidate wait for the slowest voter's disk, until the node stops. Otherwise, that voter's
-// answer would always come after the next term has begun, and one more failure would leave the cluster without a leader.
+// adaptElectionTimeout lets a candidate wait for the disks of the fastest majority that it can reach, until the node stops.
+// With a shorter time, a slow voter's answer would always come after the next term has begun. With a longer one, healthy
+// nodes would wait for a vote that they don't need.
 func (r *Raft) adaptElectionTimeout() {
+	var running time.Duration // the timeout of the candidacy that is under way
+	var lengthenedInTerm uint64
+
 	for tick := time.Tick(r.cfg.Heartbeat / 4); ; {
 		select {
 		case <-tick:
@@ -25,18 +31,50 @@ func (r *Raft) adaptElectionTimeout() {
 			return
 		}
 
-		timeout := r.cfg.Heartbeat
-		if r.raft.State() != raft.Leader { // Raft also allows a handover this long, and commits nothing meanwhile
-			slowest := r.store.times.estimate(time.Now()).Worst
-			for _, write := range r.listVotersDisks() {
-				slowest = max(slowest, write)
-			}
-			timeout = max(timeout, findTimeToVote(slowest))
+		state, timeout := r.raft.State(), r.cfg.Heartbeat
+		if state != raft.Leader { // Raft also allows a handover this long, and commits nothing meanwhile
+			timeout = max(timeout, findTimeToVote(r.findSlowestNeededDisk()))
 		}
-		if timeout != r.raft.ReloadableConfig().ElectionTimeout {
+
+		// Small changes don't restart the timer, and a term is lengthened only once. Otherwise, it might never run out.
+		term := r.raft.CurrentTerm()
+		isMuchLonger := timeout >= 2*running && term != lengthenedInTerm
+		switch {
+		case state == raft.Candidate && (2*timeout <= running || isMuchLonger):
+			r.restartElectionTimer(timeout)
+			running = timeout
+			if isMuchLonger {
+				lengthenedInTerm = term
+			}
+		case timeout != r.raft.ReloadableConfig().ElectionTimeout:
 			_ = r.reconfigure(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }) // any such time is valid
 		}
+		if state != raft.Candidate {
+			running = timeout
+		} else {
+			running = max(running, timeout) // the next round takes the new one
+		}
 	}
+}
+
+// restartElectionTimer has a candidate use a new timeout at once. Raft looks at it only when its heartbeat timeout falls.
+func (r *Raft) restartElectionTimer(timeout time.Duration) {
+	_ = r.reconfigure(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout++; c.ElectionTimeout++ })
+	_ = r.reconfigure(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout--; c.ElectionTimeout = timeout })
+}
+
+// findSlowestNeededDisk returns the longest write among this node and the fastest voters that make a majority with it.
+func (r *Raft) findSlowestNeededDisk() time.Duration {
+	voters := 0
+	for _, m := range r.knownMembers() {
+		if m.Voter {
+			voters++
+		}
+	}
+
+	others := slices.Sorted(maps.Values(r.listVotersDisks()))
+	needed := others[:min(len(others), voters/2)]
+	return slices.Max(append(needed, r.store.times.estimate(time.Now()).Worst))
 }
 
 func findTimeToVote(write time.Duration) time.Duration {
@@ -77,6 +115,16 @@ func (r *Raft) yieldsElection() bool {
 
 func (r *Raft) isCandidateIn(term uint64) bool {
 	return r.started.Load() && r.raft.State() == raft.Candidate && r.raft.CurrentTerm() == term
+}
+
+// staysCandidate waits for a Heartbeat, and reports whether this node is still a candidate in a term.
+func (r *Raft) staysCandidate(term uint64) bool {
+	select {
+	case <-time.After(r.cfg.Heartbeat):
+		return r.isCandidateIn(term)
+	case <-r.stopping:
+		return false
+	}
 }
 
 // findSlowDisks returns 1 for each voter whose disk is slow, by its id.

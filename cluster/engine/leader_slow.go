@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -10,7 +11,8 @@ const (
 	// slowGracePeriod is how long another voter must be clearly better before the leader hands over. Within it, a fault
 	// that they share shows in that voter's reports too.
 	slowGracePeriod = 2 * time.Second
-	// slowHandoverInterval is the least time between two of a node's handovers for slowness.
+	// slowHandoverInterval is the least time between two of a node's handovers for slowness, unless a member has stopped
+	// or come back meanwhile. The lead has then returned for another reason than a fault that follows it.
 	slowHandoverInterval = 5 * time.Minute
 	// firstHandoverRetry is the pause after a handover that has failed. It doubles each time, because the leader commits
 	// nothing during a try.
@@ -19,7 +21,8 @@ const (
 
 // handOverWhenSlow hands leadership over while another voter is clearly fitter, until the node stops.
 func (r *Raft) handOverWhenSlow() {
-	var slowSince, nextTry time.Time
+	var slowSince, nextTry, handedOverAt time.Time
+	var presentAtHandover map[string]time.Time
 	retryPause := firstHandoverRetry
 
 	for tick := time.Tick(slowGracePeriod / 8); ; {
@@ -37,7 +40,8 @@ func (r *Raft) handOverWhenSlow() {
 		if slowSince.IsZero() {
 			slowSince = time.Now()
 		}
-		if time.Since(slowSince) < slowGracePeriod || time.Now().Before(nextTry) {
+		isFlapping := time.Since(handedOverAt) < slowHandoverInterval && maps.Equal(presentAtHandover, r.watch.copyPresence())
+		if time.Since(slowSince) < slowGracePeriod || time.Now().Before(nextTry) || isFlapping {
 			continue
 		}
 
@@ -47,8 +51,15 @@ func (r *Raft) handOverWhenSlow() {
 			continue
 		}
 		r.cfg.Logger.Warn("handed leadership over", "why", why)
-		nextTry, retryPause = time.Now().Add(slowHandoverInterval), firstHandoverRetry
+		handedOverAt, presentAtHandover, retryPause = time.Now(), r.watch.copyPresence(), firstHandoverRetry
 	}
+}
+
+// copyPresence returns since when each member has answered every ping.
+func (w *peerWatch) copyPresence() map[string]time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.present)
 }
 
 // findReasonToHandOver compares this node with the last reports of the ready voters. It returns "" unless this node leads.
@@ -71,7 +82,7 @@ func (r *Raft) findReasonToHandOver() string {
 
 func (r *Raft) transferToFitterVoter() error {
 	own := r.measureFitness()
-	err := r.transferToRandomVoter(r.life, func(other *Fitness) bool { return own.findReasonToPrefer(other) != "" })
+	err := r.transferToBestVoter(r.life, func(other *Fitness) bool { return own.findReasonToPrefer(other) != "" })
 	if r.raft.State() != raft.Leader { // Raft reports a timeout while this node's disk still writes the new term
 		return nil
 	}

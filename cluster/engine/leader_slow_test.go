@@ -218,8 +218,12 @@ func TestSlowLeaderHandsOverOnceInFiveMinutes(t *testing.T) {
 		eventually(t, "it hands over", func() bool { return c.leader() != slow })
 		handedOver := time.Now()
 
-		for c.leader() != slow { // as restarts of the others might do
+		for c.leader() != slow { // as a fault that follows the lead would do
+			c.forEach(func(p *nodeParts) { p.setModule(2*time.Second, 2*time.Second) })
+			c.parts[slow].setModule(time.Second, time.Second)
 			_ = c.engine(c.leader()).TransferLeadershipToReadyVoter(t.Context())
+			c.forEach(func(p *nodeParts) { p.setModule(time.Millisecond, 20*time.Millisecond) })
+			c.parts[slow].setModule(time.Second, time.Second)
 			<-time.After(time.Second)
 		}
 		<-time.After(time.Until(handedOver.Add(5*time.Minute - 2*time.Second)))

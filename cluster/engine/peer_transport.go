@@ -53,10 +53,20 @@ func (t transport) RequestPreVote(
 	if t.r.yieldsElection() {
 		return errYields
 	}
-	if err := retryOnClosedConn(func() error { return t.NetworkTransport.RequestPreVote(id, a, q, p) }); err != nil {
-		return err
+
+	// A voter refuses while it still knows the leader. Raft would ask it again only after the election timeout, which a
+	// slow disk makes long.
+	lastTry := time.Now().Add(t.r.raft.ReloadableConfig().ElectionTimeout - t.r.cfg.Heartbeat)
+	for {
+		err := retryOnClosedConn(func() error { return t.NetworkTransport.RequestPreVote(id, a, q, p) })
+		isFinal := err == nil && (p.Granted || p.Term > q.Term)
+		if isFinal || !time.Now().Before(lastTry) || !t.r.staysCandidate(q.Term-1) {
+			if err != nil {
+				return err
+			}
+			return t.r.checkTermBound(p.Term)
+		}
 	}
-	return t.r.checkTermBound(p.Term)
 }
 
 func (t transport) RequestVote(

@@ -132,7 +132,7 @@ func listBlockedWebhooks(status engine.Status) (blocked []webhookKey) {
 func (n *Node) runDueProbes(ctx context.Context, results map[webhookKey]probeStreak, hasBacklog func(webhookKey) bool) {
 	var probing sync.WaitGroup
 	var mu sync.Mutex // guards results
-	places := make(chan struct{}, maxDeliveries)
+	places := make(chan struct{}, maxPromptPosts)
 
 	for k, streak := range maps.Clone(results) {
 		probing.Go(func() {

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -164,6 +167,7 @@ type nodeStatus struct {
 	askedAt           time.Time
 	answeredAt        string            // the address at which it has answered
 	contact           *wire.NodeContact // if it didn't answer, and the other nodes have heard it since
+	isSlow            bool              // it has accepted the connection, and hasn't answered in time
 	isUnheard         bool              // it didn't answer, and a node with a quorum doesn't hear it either
 	answeredAs        string            // the id that the machine at its address gave
 	failedChecks      []wire.FieldError // to be ready
@@ -245,8 +249,17 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 // queryNode fills in the answers of a node.
 func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
 	n.askedAt = time.Now()
-	lacks, err := in.fetchFailedChecks(ctx, n.APIAddress)
+	var hasConnected atomic.Bool
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ConnectDone: func(network, _ string, err error) {
+		if err == nil && network != "unix" {
+			hasConnected.Store(true)
+		}
+	}})
+
+	lacks, err := in.fetchFailedChecks(traced, n.APIAddress)
 	if err != nil {
+		timeout, _ := errors.AsType[net.Error](err)
+		n.isSlow = hasConnected.Load() && timeout != nil && timeout.Timeout()
 		n.unreachableReason, n.answeredAs = err.Error(), findClaimedNodeID(err)
 		return
 	}

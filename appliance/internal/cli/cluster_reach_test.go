@@ -72,7 +72,7 @@ func TestStatusTellsUnreachableFromDown(t *testing.T) {
 		"it hangs":                     {&wire.NodeContact{AgeMS: 3500, Ready: true}, 3 * time.Second, "node-down no-failover", false},
 		"only this machine misses it":  {&wire.NodeContact{AgeMS: 500, Ready: true}, time.Second, "node-unreachable", false},
 		"its TPM is too slow to greet": {&wire.NodeContact{Ready: true, Troubles: slowModule}, time.Second, "node-unreachable module-slow", false},
-		"it runs without its module":   {&wire.NodeContact{AgeMS: 500}, time.Second, "node-down", false},
+		"it runs without its module":   {&wire.NodeContact{AgeMS: 500}, time.Second, "node-not-ready", false},
 	} {
 		s, now := newHealthyStatus(3), time.Now()
 		s.Nodes[1] = nodeStatus{ID: "n1", unreachableReason: "no answer", askedAt: now.Add(-c.sinceAsked)}

@@ -66,7 +66,11 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 			}
 			t := wire.Trouble{Cause: "node-down", Severity: severity, Text: n.unreachableReason, Fix: cmp.Or(n.unreachableFix, fix)}
 			if n.contact != nil {
+				t.Cause = "node-not-ready"
 				t.Text = "it runs, but tells the other nodes that it isn't ready, and this machine gets no answer: " + t.Text
+			} else if n.isSlow {
+				t.Cause = "node-not-ready"
+				t.Text = "it is slow or hangs: it accepts connections, but doesn't answer in time: " + t.Text
 			} else if n.isUnheard {
 				t.Text = "it is down: neither this machine nor the cluster hears it: " + t.Text
 				t.Fix = `Start it, and see "A node is down" in troubleshooting.md. ` + t.Fix

@@ -57,6 +57,33 @@ func (s *slowSite) slowFollowersDiskAndKillLeader() fault {
 	return f
 }
 
+func (s *slowSite) slowFollowersTPMAndRestartLeader() fault {
+	slow := s.listOthers(s.findLeader())[0]
+	slow.chip.SetSpeed(swtpm.Speed{Any: 400, HMAC: 400, Create: 400, Sign: 400, Swap: 1})
+	return s.restartLeaderBeside(slow, `the TPM or HSM (takes|took) \d`, func() { slow.chip.SetSpeed(swtpm.Speed{}) })
+}
+
+func (s *slowSite) slowFollowersDiskAndRestartLeader() fault {
+	slow := s.listOthers(s.findLeader())[0]
+	return s.restartLeaderBeside(slow, "the disk takes", s.slowDisk(slow, 2*time.Second))
+}
+
+// restartLeaderBeside completes the fault of a follower, which must not end up with the lead.
+func (s *slowSite) restartLeaderBeside(slow *slowNode, named string, repair func()) fault {
+	f := fault{
+		hasActed: func() bool { return slices.ContainsFunc(s.listOthers(slow), s.isLeader) },
+		read:     s.readOwnStatus, named: "node " + slow.ID() + ": " + named, end: repair, restarts: slow,
+	}
+
+	users := s.startTraffic() // their sign-ins measure the part
+	s.awaitNaming(f, true)
+	users.stop()
+	leader := s.findLeader()
+	rig.Check(s.T, leader.PowerOff())
+	rig.Check(s.T, leader.PowerOn(s.T.Context()))
+	return f
+}
+
 func (s *slowSite) slowAllDisks() fault {
 	var repairs []func()
 	for _, n := range s.nodes {

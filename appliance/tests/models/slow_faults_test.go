@@ -17,6 +17,8 @@ var slowParts = map[string][]slowPart{
 			name: "a follower's disk needs 0.6 s, and the leader dies", begin: (*slowSite).slowFollowersDiskAndKillLeader,
 			whyUsersSuffer: "with two faults, each commit waits for the slow disk",
 		},
+		{name: "a follower's TPM needs 0.4 s, and the leader restarts", begin: (*slowSite).slowFollowersTPMAndRestartLeader},
+		{name: "a follower's disk needs 2 s, and the leader restarts", begin: (*slowSite).slowFollowersDiskAndRestartLeader},
 		{name: "the leader has no file descriptors", begin: (*slowSite).exhaustLeadersFiles},
 		{name: "the leader's journal blocks while a follower restarts", begin: (*slowSite).blockLeadersJournal},
 	},
@@ -41,6 +43,10 @@ var slowParts = map[string][]slowPart{
 		{name: "one machine's journal blocks", begin: (*slowSite).blockConnectorsJournal},
 		{name: "one machine's clock is 90 s ahead", begin: stepClocks(90*time.Second, 1)},
 		{name: "the mail server trickles", begin: (*slowSite).slowMailServer},
+		{
+			name: "the SMS provider hangs for one carrier", begin: (*slowSite).hangOneCarrier,
+			whyUnnamed: "the connector can't tell a carrier from a number",
+		},
 	},
 	// If every part of a kind is slow, nothing is better. The product must stay where it is, and say so.
 	"shared": {

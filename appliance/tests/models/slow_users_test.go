@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,6 +29,8 @@ const (
 	appUsers      = 54
 	phoneUsers    = 18
 
+	hangingCarrier = "+41445551" // the start of its numbers
+
 	// userPatience is when a user gives up.
 	userPatience = 30 * time.Second
 )
@@ -39,7 +42,8 @@ type userPool struct {
 	browsers           atomic.Int64
 	phones             sync.Map // a chan string with the codes for each number
 
-	isRADIUSDown [2]atomic.Bool // by the gateway's last Status-Server request
+	doesCarrierHang atomic.Bool
+	isRADIUSDown    [2]atomic.Bool // by the gateway's last Status-Server request
 }
 
 type poolUser struct {
@@ -57,7 +61,9 @@ func (u *poolUser) takeCode() string {
 // startPhones runs an SMS provider.
 func (p *userPool) startPhones(t testing.TB) (address string) {
 	provider := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if code := codeInSMS.FindString(r.FormValue("text")); code != "" {
+		if strings.HasPrefix(r.FormValue("to"), hangingCarrier) && p.doesCarrierHang.Load() {
+			<-r.Context().Done()
+		} else if code := codeInSMS.FindString(r.FormValue("text")); code != "" {
 			p.findPhone(r.FormValue("to")) <- code
 		}
 	}))
@@ -80,23 +86,43 @@ func (p *userPool) awaitSMS(t testing.TB, number string) (code string) {
 }
 
 func (s *slowSite) hireUsers() {
-	var users []*poolUser
+	users := s.enrolPoolUsers("user", "+41445550", appUsers+phoneUsers)
+	s.withApp, s.withPhone = users[:appUsers], users[appUsers:]
+	s.addPhones(s.withPhone)
+}
+
+func (s *slowSite) enrolPoolUsers(name, carrier string, count int) (users []*poolUser) {
 	var logins []string
-	for i := range appUsers + phoneUsers {
-		users = append(users, &poolUser{login: fmt.Sprint("user", i), number: fmt.Sprintf("+41445550%03d", i)})
+	for i := range count {
+		users = append(users, &poolUser{login: fmt.Sprint(name, i), number: fmt.Sprintf("%s%03d", carrier, i)})
 		logins = append(logins, users[i].login)
 	}
+
 	s.Directory.Add(logins...)
 	for _, u := range users {
 		u.app, _ = s.EnrolApp(s.InviteWithID(u.login))
 	}
+	return users
+}
 
-	s.withApp, s.withPhone = users[:appUsers], users[appUsers:]
-	for _, u := range s.withPhone {
+func (s *slowSite) addPhones(users []*poolUser) {
+	for _, u := range users {
 		browser := s.SignInWithCode(u.login, u.takeCode())
 		browser.ChangeAccount(site.Fields{"do": "add-phone", "number": u.number, "channel": wire.ChannelText})
 		browser.ChangeAccount(site.Fields{"do": "confirm", "code": s.awaitSMS(s.T, u.number)})
 	}
+}
+
+// hangOneCarrier has more users ask for an SMS in vain than a webhook has places.
+func (s *slowSite) hangOneCarrier() fault {
+	victims := s.enrolPoolUsers("victim", hangingCarrier, 20)
+	s.addPhones(victims)
+
+	s.doesCarrierHang.Store(true)
+	for _, u := range victims {
+		requestSMS(s.NewBrowser().EnterPassword(u.login))
+	}
+	return fault{end: func() { s.doesCarrierHang.Store(false) }}
 }
 
 // attempt is the testing.TB of one sign-in. Its failure ends only that sign-in.
