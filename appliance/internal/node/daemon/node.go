@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -22,6 +23,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/place"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/engine"
@@ -227,14 +229,42 @@ func (n *Node) initNode(version string) (err error) {
 		},
 		Chain: func() []byte { return n.Identity.Chain }, KeepChain: n.saveCertificateChain, // of one goroutine
 	}
-	places, err := place.Open(n.config.Place.MMDB)
+	var places atomic.Pointer[place.Database]
+	c.Locate = func(address netip.Addr) account.Place { return places.Load().Locate(address) }
+	started, err := node.New(c)
 	if err != nil {
-		n.log.Warn("sign-ins will show no location", "error", err)
+		return err
 	}
-	c.Locate = places.Locate
-	n.node, err = node.New(c)
-	n.started.Store(n.node)
-	return err
+
+	n.node = started
+	n.started.Store(started)
+	n.loadPlaces(&places)
+	return nil
+}
+
+// placesPatience is how long a node's start waits for the GeoIP file, which may be on a dead network mount.
+const placesPatience = 2 * time.Second
+
+// loadPlaces reads the GeoIP file. If that takes long, it goes on in the background, and the status says so.
+func (n *Node) loadPlaces(into *atomic.Pointer[place.Database]) {
+	const withoutPlaces = "sign-ins will show no location"
+	endTask, loaded := n.node.WatchTask("reading place.mmdb", placesPatience), make(chan struct{})
+	go func() {
+		defer close(loaded)
+		defer endTask()
+
+		places, err := place.Open(n.config.Place.MMDB)
+		if err != nil {
+			n.log.Warn(withoutPlaces, "error", err)
+		}
+		into.Store(places)
+	}()
+
+	select {
+	case <-loaded:
+	case <-time.After(placesPatience):
+		n.log.Warn(withoutPlaces+" until place.mmdb has been read", "file", n.config.Place.MMDB)
+	}
 }
 
 // Close ends the engine and the module, in this order. It does so even if ctx has ended.
