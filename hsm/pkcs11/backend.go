@@ -169,7 +169,7 @@ func (b *Backend) findTokenAndLogIn() error {
 	if err != nil {
 		return translateError("opening a session", err)
 	}
-	if err := b.logIn(session); err != nil {
+	if err := b.logIn(slot, session); err != nil {
 		_ = b.lib.ctx.CloseSession(session)
 		return err
 	}
@@ -183,7 +183,7 @@ func (b *Backend) findTokenAndLogIn() error {
 }
 
 // logIn tries the PIN once. A refusal is remembered: a second try would only bring the token closer to locking.
-func (b *Backend) logIn(session pkcs11.SessionHandle) error {
+func (b *Backend) logIn(slot uint, session pkcs11.SessionHandle) error {
 	if b.pinErr != nil {
 		return b.pinErr
 	}
@@ -191,11 +191,7 @@ func (b *Backend) logIn(session pkcs11.SessionHandle) error {
 	if err != nil {
 		return fmt.Errorf("reading the PIN: %w", err)
 	}
-	err = b.lib.shim.login(session, pkcs11.CKU_USER, pin)
-	if hasErrorCode(err, pkcs11.CKR_USER_ALREADY_LOGGED_IN) {
-		return nil // another backend of this process has
-	}
-	if err = translateError("logging in", err); errors.Is(err, hsm.ErrPIN) {
+	if err = b.lib.logIn(slot, session, pkcs11.CKU_USER, pin); errors.Is(err, hsm.ErrPIN) {
 		b.pinErr = err
 	}
 	return err

@@ -72,8 +72,8 @@ func asOfficer(c Config, fn func(*cryptoki, pkcs11.SessionHandle) error) error {
 	if err != nil {
 		return fmt.Errorf("reading the security officer's PIN: %w", err)
 	}
-	if err := lib.shim.login(session, pkcs11.CKU_SO, pin); err != nil {
-		return translateError("logging the security officer in", err)
+	if err := lib.logIn(slot, session, pkcs11.CKU_SO, pin); err != nil {
+		return fmt.Errorf("as the security officer: %w", err)
 	}
 	defer func() { _ = lib.ctx.Logout(session) }()
 	return fn(lib.ctx, session)

@@ -18,7 +18,7 @@ const (
 )
 
 // How long the module of a serving node may be silent. Healthy TPMs can stall for over 2 seconds, so Linux waits 4 for a
-// change of their status (TPM2_TIMEOUT_B). For a whole command it waits minutes, which is too long for a sign-in.
+// change of their status (TPM2_TIMEOUT_B). For a whole command it waits from 750 ms to minutes, by its kind.
 const (
 	OrdinaryLimit = 4 * time.Second
 	LengthyLimit  = 30 * time.Second
