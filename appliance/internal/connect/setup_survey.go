@@ -65,35 +65,36 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 		return nil, err
 	}
 
-	// Finding all of a person's groups is far slower than asking about those of the rules.
-	detail := directory.WithoutGroups
-	if slices.ContainsFunc(s.access.applications, isToldOfGroups) {
-		detail = directory.WithGroups
+	// The groups of "My account" decide about changes during any application's sign-in.
+	groups := s.access.listDecidingGroups(&q.Rules)
+	groups = append(groups, access.ListRuleGroups(&q.Rules, access.Application{Name: wire.MyAccount})...)
+	survey, err := s.directory.BeginStandingSurvey(ctx, groups, access.ListMayBeEmpty(&q.Rules)...)
+	if err != nil {
+		return nil, err
 	}
 
-	groups := s.access.listDecidingGroups(&q.Rules)
+	// Finding all of a person's groups is far slower than asking about those of the rules.
+	needsAllGroups := slices.ContainsFunc(s.access.applications, isToldOfGroups)
 	byStandings := map[string]*Cohort{}
 	isShutOut := func(p directory.Person) bool { return p.HasLeft() || !wire.IsAccountName(p.Account) }
 	for _, p := range slices.DeleteFunc(people, isShutOut) {
-		login := p.Login
-		var standings map[string]directory.Standing
-		if len(groups) > 0 {
-			if p, err = s.directory.Recheck(ctx, p.ID, detail); err == nil {
-				standings, err = s.directory.FindStandings(ctx, p, groups, access.ListMayBeEmpty(&q.Rules)...)
-			}
-			if directory.RefusalOf(err) != "" {
-				continue
-			} else if err != nil {
-				return nil, err
-			}
+		login, request := p.Login, access.Request{Person: p}
+		var err error
+		if needsAllGroups {
+			request.Person, err = s.directory.Recheck(ctx, p.ID, directory.WithGroups)
+		}
+		if err == nil {
+			request.Standings, err = survey.FindStandings(ctx, request.Person)
+		}
+		if directory.RefusalOf(err) != "" {
+			continue
+		} else if err != nil {
+			return nil, err
 		}
 
-		key := fmt.Sprint(standings) // which sorts them
-		if detail == directory.WithGroups {
-			key += fmt.Sprintf("%q", p.GroupDNs)
-		}
+		key := fmt.Sprintf("%v %q", request.Standings, request.Person.GroupDNs) // which sorts the standings
 		if byStandings[key] == nil {
-			admissions, err := s.access.listAdmissions(ctx, p, q)
+			admissions, err := s.access.listAdmissions(ctx, request, q)
 			if err != nil {
 				return nil, fmt.Errorf("applying the rules: %w", err)
 			}
@@ -106,7 +107,9 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 }
 
 // isToldOfGroups reports whether the name of any of a person's groups may decide about an application.
-func isToldOfGroups(a access.Application) bool { return len(a.RequiredGroups) > 0 }
+func isToldOfGroups(a access.Application) bool {
+	return len(a.RequiredGroups) > 0 || a.CheckGroupList != nil
+}
 
 // WarnOfGroups names each group that a configuration or its rules depend on, and whose members the connector can't see,
 // now or once the last one leaves. It judges as the connector's check does, and doesn't ask the cluster.
@@ -131,7 +134,7 @@ func (a accessSettings) listDecidingGroups(list *wire.AccessRules) []directory.G
 	return settings
 }
 
-func (a accessSettings) listAdmissions(ctx context.Context, p directory.Person, q Survey) (list []Admission, _ error) {
+func (a accessSettings) listAdmissions(ctx context.Context, request access.Request, q Survey) (list []Admission, _ error) {
 	for _, application := range a.applications {
 		alike := max(len(q.Addresses), 1) // how many addresses get the same decision
 		if access.HasNetworkRules(&q.Rules, application.Name) ||
@@ -140,7 +143,7 @@ func (a accessSettings) listAdmissions(ctx context.Context, p directory.Person, 
 		}
 
 		for addresses := range slices.Chunk(q.Addresses, alike) {
-			request := access.Request{Application: application, Person: p, Address: addresses[0]}
+			request.Application, request.Address = application, addresses[0]
 			c, _, err := a.gate.DescribeCase(ctx, &q.Rules, request)
 			if err != nil {
 				return nil, err

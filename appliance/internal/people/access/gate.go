@@ -30,6 +30,8 @@ type Request struct {
 	Address     netip.Addr       // invalid: unknown
 	// ChangesAccount says that they enrol or change their password on the way. The rules of "My account" then hold too.
 	ChangesAccount bool
+	// Standings are the person's in all deciding groups, if the caller has them. Nil: the directory is asked.
+	Standings map[string]directory.Standing
 	// IsRefusalLogged tells Admit that an earlier request of the same sign-in was refused already.
 	IsRefusalLogged bool
 }
@@ -96,7 +98,7 @@ func (g *Gate) Decide(ctx context.Context, list *wire.AccessRules, r Request) (D
 
 func (g *Gate) decideForApplication(ctx context.Context, list *wire.AccessRules, r Request) (Decision, error) {
 	f := r.newFacts()
-	if g.Directory != nil && r.Person.DN != "" {
+	if f.standings = r.Standings; f.standings == nil && g.Directory != nil && r.Person.DN != "" {
 		standings, err := g.Directory.FindStandings(ctx, r.Person, listDecidingGroups(list, f), ListMayBeEmpty(list)...)
 		if err != nil {
 			return Decision{}, err

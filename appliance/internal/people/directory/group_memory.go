@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/durable"
@@ -26,6 +27,8 @@ type groupMemory struct {
 	unsaved sightings // replaces the file while that can't be written
 	saveErr error
 	loadErr error // stays after the file is replaced, because the earlier sightings are lost
+
+	prunedAt time.Time // see deleteOldMembers
 }
 
 // sightings has the last sighting of each group, by the NormalGroup with which a setting names it.

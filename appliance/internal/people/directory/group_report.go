@@ -36,6 +36,7 @@ var errHiddenGroupBase = errors.New("bind_dn can't search for groups, so nested 
 func (d *Directory) CheckGroups(
 	ctx context.Context, settings []GroupSetting, mayBeEmpty ...string,
 ) (report GroupReport, err error) {
+	d.memory.deleteOldMembers(time.Now())
 	if len(settings)+len(d.filterGroups) == 0 {
 		return report, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -74,6 +75,30 @@ func (m *groupMemory) saveMembers(id string, record *memberRecord) {
 	content, err := json.Marshal(record)
 	if record == nil || err != nil || durable.WriteFile(m.pathOfMembers(id), content, 0o600) != nil {
 		_ = durable.Remove(m.pathOfMembers(id))
+	}
+}
+
+// deleteOldMembers deletes the records that are too old to be used, such as those of groups that no rule names any more.
+func (m *groupMemory) deleteOldMembers(now time.Time) {
+	if !m.isRecording {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if now.Sub(m.prunedAt).Abs() < memberRecordRenewal {
+		return
+	}
+	m.prunedAt = now
+
+	files, _ := os.ReadDir(filepath.Dir(m.path)) // the next check tries again
+	for _, file := range files {
+		id := strings.TrimSuffix(strings.TrimPrefix(file.Name(), "group-"), ".json")
+		if !IsGroupID(id) {
+			continue
+		}
+		if record := m.loadMembers(id); record != nil && now.Sub(record.CheckedAt) > maxMemberRecordAge {
+			_ = durable.Remove(m.pathOfMembers(id))
+		}
 	}
 }
 

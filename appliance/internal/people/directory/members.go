@@ -159,7 +159,11 @@ func (d *Directory) selectMembers(conn *ldap.Conn, group string) (memberSelectio
 		return memberSelection{}, errors.New("the group is a distribution list, and gives no rights: " +
 			"make it a security group")
 	}
-	entry, err := readGroup(conn, found.DN, "objectSid")
+	return d.selectMembersOfGroup(conn, found.DN)
+}
+
+func (d *Directory) selectMembersOfGroup(conn *ldap.Conn, dn string) (memberSelection, error) {
+	entry, err := readGroup(conn, dn, "objectSid")
 	if err != nil {
 		return memberSelection{}, err
 	}

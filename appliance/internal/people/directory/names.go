@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/text"
 )
 
 // A directory takes many spellings for one name: ANN, and with OpenLDAP also ªnn. The cluster takes each for another account. So the
@@ -23,7 +23,7 @@ import (
 // nameComparison is a part of the filter that compares an attribute with the name, such as (mail={name}@acme.example).
 type nameComparison struct{ attribute, prefix, suffix string }
 
-var nameComparisonPattern = regexp.MustCompile(`\(([A-Za-z][A-Za-z0-9-]*)=([^()*\\{]*)\{name\}([^()*\\{]*)\)`)
+var nameComparisonPattern = text.NewPattern(`\(([A-Za-z][A-Za-z0-9-]*)=([^()*\\{]*)\{name\}([^()*\\{]*)\)`)
 
 // nameComparisons lists the filter's tests for equality with the name. areAll is false if it uses the name in another way too.
 func (c Config) nameComparisons() (list []nameComparison, areAll bool) {
@@ -89,6 +89,9 @@ func (d *Directory) identifyPerson(conn *ldap.Conn, entry *ldap.Entry, typed str
 	}
 	if err != nil {
 		return Person{}, err
+	}
+	if p.Barred == ErrLocked {
+		p.Barred = d.recheckLock(conn, entry)
 	}
 	if d.config.AccountAttribute != "" && !d.config.isAccountAttributeUnique() {
 		if isOnly, err := d.isOnlyOwner(conn, entry, p.Account); errors.Is(err, errAmbiguousName) {

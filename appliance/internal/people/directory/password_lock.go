@@ -77,6 +77,17 @@ func (d *Directory) requireNoLockTime(conn *ldap.Conn, dn string) error {
 	return nil
 }
 
+// recheckLock returns why somebody with a lock is barred now. OpenLDAP removes a lock that has run out only at the next bind.
+func (d *Directory) recheckLock(conn *ldap.Conn, entry *ldap.Entry) Refusal {
+	if entry.GetEqualFoldAttributeValue(lockAttribute) == "" || d.requireNoLockTime(conn, entry.DN) != nil {
+		return ErrLocked
+	}
+
+	isLock := func(a *ldap.EntryAttribute) bool { return strings.EqualFold(a.Name, lockAttribute) }
+	unlocked := &ldap.Entry{DN: entry.DN, Attributes: slices.DeleteFunc(slices.Clone(entry.Attributes), isLock)}
+	return d.config.whyBarred(unlocked, time.Now())
+}
+
 var policyAttributes = []string{lockDurationAttribute, lockoutAttribute, maxIdleAttribute, maxAgeAttribute, graceAttribute}
 
 // readPolicies returns each policy that may apply to a person. Only the server's configuration names the default one.

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -75,14 +76,16 @@ func convertWindowsTime(ticks int64) time.Time {
 	return time.Unix(ticks/ticksPerSecond-secondsFrom1601To1970, ticks%ticksPerSecond*100)
 }
 
-// rereadPasswordSet is called after a bind. A domain controller that lacks a new password learns of it only through that bind.
+// rereadPasswordSet is called after a bind. A domain controller that lacks a new password learns of it only through that bind,
+// and OpenLDAP may hash the password anew, which looks like a change.
 func rereadPasswordSet(conn *ldap.Conn, p *Person) error {
-	if _, isWindows := parsePasswordSet(p.PasswordSet); !isWindows {
+	if p.PasswordSet == "" {
 		return nil
 	}
-	entry, err := readEntry(conn, p.DN, anyEntry, "pwdLastSet")
+	entry, err := readEntry(conn, p.DN, anyEntry, "pwdLastSet", "pwdChangedTime")
 	if entry != nil {
-		p.PasswordSet = entry.GetEqualFoldAttributeValue("pwdLastSet")
+		value := entry.GetEqualFoldAttributeValue
+		p.PasswordSet = cmp.Or(value("pwdLastSet"), value("pwdChangedTime"), p.PasswordSet)
 	}
 	return err
 }
