@@ -258,4 +258,5 @@ func (l ApplicationSessions) ListUnreachable(now Time) (names []string) {
 type ApplicationChange struct {
 	Next    ApplicationSessions
 	Logouts []ApplicationSession // those that have left the list
+	Level   uint32               // the feature level, for whoever stores them
 }

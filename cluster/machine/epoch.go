@@ -281,7 +281,7 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 // the cluster itself. State.Revised reads no bulk records, so its caller can leave them out.
 func Bulk(key []byte) bool {
 	prefixes := []string{
-		applicationsPrefix, logoutPrefix, historyPrefix,
+		applicationsPrefix, logoutPrefix, logoutIndexPrefix, historyPrefix,
 		accountPrefix, outboxPrefix, priorPrefix, namePrefix, sessionsPrefix, sessionErasurePrefix, refusalsPrefix,
 	}
 	return slices.ContainsFunc(prefixes, func(p string) bool {

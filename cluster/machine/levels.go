@@ -42,7 +42,7 @@ import (
 //	10 step-ups are enforced for every tenant, and need the sign-in's secret or a permit. An account remembers that it
 //	   had a factor until two-factor is turned off. A tenant says whether a second factor is required.
 //	   A trusted browser's token is a MAC under the pepper. Access rules bind every client that isn't exempt.
-//	   Phones can be imported without two-step verification.
+//	   Phones can be imported without two-step verification. Logouts have an index.
 //	   A change of the operators needs signatures of those who stay. A drill says where its backup came from.
 //	   Connectors report their readiness, and a monitor's key reads the status. Safes name their custodians.
 //	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
@@ -187,6 +187,12 @@ func (l *Level) decide(tx Tx, at account.Time) (decision, error) {
 	}
 	if now.Number < account.LevelRuleExemptions && l.Number >= account.LevelRuleExemptions {
 		if err := result.addRuleExemptions(tx); err != nil {
+			return result, err
+		}
+	}
+
+	if now.Number < levelLogoutIndex && l.Number >= levelLogoutIndex {
+		if err := result.addLogoutIndex(tx); err != nil {
 			return result, err
 		}
 	}

@@ -71,13 +71,13 @@ func (s State) AgedLogouts(now account.Time) (aged []LogoutRef, err error) {
 
 // queueLogouts adds the sessions that a command has ended to their clients' queues. The newest come first, because
 // they are the most likely to be in use.
-func queueLogouts(tx Tx, cmd *account.Command, ended []account.ApplicationSession) {
+func queueLogouts(tx Tx, level uint32, cmd *account.Command, ended []account.ApplicationSession) {
 	for i, session := range slices.Backward(ended) {
 		id := fmt.Sprintf("%012x%02x-%s", cmd.Time, len(ended)-i, session.SID)
 		logout := Logout{
 			LogoutRef: LogoutRef{Tenant: cmd.Tenant, Client: session.Client, ID: id},
 			SID:       session.SID, Issued: session.Issued, CountedAt: cmd.Time,
 		}
-		tx.Set([]byte(logout.key()), Encode(logout))
+		replaceLogout(tx, level, nil, &logout)
 	}
 }

@@ -77,6 +77,11 @@ func (c *LogoutCommand) apply(_ *Machine, tx Tx) (Applied, error) {
 		return Applied{}, err
 	}
 
+	level, err := State{tx}.Level()
+	if err != nil {
+		return Applied{}, err
+	}
+
 	var entries []*audit.Entry
 	outcome := account.Ended
 	for _, ref := range c.Logouts {
@@ -92,9 +97,9 @@ func (c *LogoutCommand) apply(_ *Machine, tx Tx) (Applied, error) {
 		outcome = account.Done
 		next, isOver := logout.advance(c.Step, c.Time)
 		if isOver {
-			tx.Delete([]byte(ref.key()))
+			replaceLogout(tx, level.Number, &logout, nil)
 		} else {
-			tx.Set([]byte(ref.key()), Encode(next))
+			replaceLogout(tx, level.Number, &logout, &next)
 		}
 
 		switch {

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"strongroom.internal/cluster/account"
@@ -16,24 +17,42 @@ type LogoutQueue struct {
 
 // LogoutQueues returns the queues of a tenant's clients that have logouts. Each lists at most perClient due ones.
 func (s State) LogoutQueues(tenant string, now account.Time, perClient int) (queues []LogoutQueue, err error) {
-	err = scanRecords(s, logoutPrefix+tenant+"\x00", func(_ string, logout Logout) {
-		if len(queues) == 0 || queues[len(queues)-1].Client != logout.Client {
-			queues = append(queues, LogoutQueue{Client: logout.Client})
-		}
+	isIndexed, errLevel := s.AtLeast(levelLogoutIndex)
+	clients, errClients := s.listClientsWithLogouts(tenant)
+	if err := errors.Join(errLevel, errClients); err != nil {
+		return nil, err
+	}
 
-		queue := &queues[len(queues)-1]
+	for _, client := range clients {
+		var logouts []Logout
+		if isIndexed {
+			logouts, err = s.readUrgentLogouts(tenant, client, now, perClient)
+		} else {
+			all := LogoutRef{Tenant: tenant, Client: client}.key()
+			err = scanRecords(s, all, func(_ string, logout Logout) { logouts = append(logouts, logout) })
+		}
+		if err != nil {
+			return nil, err
+		}
+		queues = append(queues, summariseLogouts(client, logouts, now, perClient))
+	}
+	return queues, nil
+}
+
+// summariseLogouts takes logouts that are sorted oldest first.
+func summariseLogouts(client string, logouts []Logout, now account.Time, limit int) LogoutQueue {
+	queue := LogoutQueue{Client: client}
+	for _, logout := range logouts {
 		if logout.isDue(now) {
 			queue.Due = append(queue.Due, logout)
 		}
 		if !logout.IsDelivered {
 			queue.LongestWait = max(queue.LongestWait, logout.waitedUntil(now))
 		}
-	})
-
-	for i := range queues {
-		queues[i].Due = chooseLogouts(queues[i].Due, perClient)
 	}
-	return queues, err
+
+	queue.Due = chooseLogouts(queue.Due, limit)
+	return queue
 }
 
 // DueLogouts returns the logouts of a tenant that a portal can take now, at most perClient for each client.

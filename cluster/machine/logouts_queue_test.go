@@ -24,7 +24,7 @@ func (x queuedLogout) addTo(state memory) {
 	for _, step := range x.steps {
 		logout, _ = logout.advance(step, testTime+x.took*logoutMinute)
 	}
-	state.Set([]byte(logout.key()), Encode(logout))
+	replaceLogout(state, must(State{state}.Level()).Number, nil, &logout)
 }
 
 var (

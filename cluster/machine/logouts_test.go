@@ -26,7 +26,7 @@ func newLogoutQueue(t *testing.T) *logoutQueue {
 
 func (q *logoutQueue) add(client, sid string) {
 	session := account.ApplicationSession{Client: client, SID: sid, Issued: testTime}
-	queueLogouts(q.state, &account.Command{Tenant: "acme", Time: testTime}, []account.ApplicationSession{session})
+	queueLogouts(q.state, account.NewestLevel, &account.Command{Tenant: "acme", Time: testTime}, []account.ApplicationSession{session})
 }
 
 func (q *logoutQueue) listDue(now account.Time) []Logout {
@@ -56,7 +56,7 @@ func (q *logoutQueue) requireDueFrom(now account.Time) {
 
 func (q *logoutQueue) requireEmpty(logged ...string) {
 	q.t.Helper()
-	if left := q.state.count(logoutPrefix); left != 0 || !slices.Equal(q.logged, logged) {
+	if left := q.state.count(logoutPrefix) + q.state.count(logoutIndexPrefix); left != 0 || !slices.Equal(q.logged, logged) {
 		q.t.Errorf("%d logouts are left, and the log has %q", left, q.logged)
 	}
 }

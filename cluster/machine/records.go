@@ -53,6 +53,7 @@ const (
 	sessionErasurePrefix = "s/due/" // s/due/<time><tenant>\x00<account>
 
 	applicationsPrefix = "s/applications/" // s/applications/<tenant>\x00<account>
+	logoutIndexPrefix  = "s/logout-index/" // s/logout-index/<tenant>\x00<client>\x00<order><position>
 	logoutPrefix       = "s/logout/"       // s/logout/<tenant>\x00<client>\x00<id>
 
 	refusalsPrefix = "s/refusals/" // s/refusals/<time><tenant>\x00<account>, whose counted refusals are logged then

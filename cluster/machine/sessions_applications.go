@@ -28,6 +28,9 @@ func (s State) decideApplications(
 	}
 
 	decision.UpdateApplications(policy, prev, cmd, stored)
+	if decision.Applications != nil {
+		decision.Applications.Level = policy.Level
+	}
 	return nil
 }
 
@@ -43,5 +46,5 @@ func writeApplications(tx Tx, cmd *account.Command, decision *account.Decision) 
 	} else {
 		tx.Delete(key)
 	}
-	queueLogouts(tx, cmd, change.Logouts)
+	queueLogouts(tx, change.Level, cmd, change.Logouts)
 }
