@@ -137,7 +137,7 @@ func readPastedText(t *term.Terminal, args []string, prompt string) (string, err
 	}
 
 	for len(args) == 0 && len(text) <= pairing.MaxText {
-		line, err := t.Answer()
+		line, err := t.AnswerUpTo(pairing.MaxText)
 		if err != nil {
 			return "", err
 		}

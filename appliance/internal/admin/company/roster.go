@@ -2,13 +2,43 @@ package company
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // A roster lists the clients of the file's connectors, as of the last finished apply. Each connector's server keeps a
 // copy. It tells a server that has left the file from one that was set up by hand, which apply must leave alone.
+// Its first line has its number. Only the newest counts, because a suspended server keeps an old one.
+
+const rosterNumberPrefix = "number="
+
+// splitRoster gives a roster without a number the number 0.
+func splitRoster(lines []string) (number uint64, clients []string) {
+	if len(lines) == 0 || !strings.HasPrefix(lines[0], rosterNumberPrefix) {
+		return 0, lines
+	}
+	number, _ = strconv.ParseUint(lines[0][len(rosterNumberPrefix):], 10, 63)
+	return number, lines[1:]
+}
+
+// readNewestRoster returns the highest number among the servers' rosters, and the clients in those with that number.
+func (r *run) readNewestRoster() (newest uint64, clients []string) {
+	for _, in := range r.instances {
+		switch number, listed := splitRoster(in.state.Roster); {
+		case in.isRefused, number < newest:
+		case number > newest:
+			newest, clients = number, slices.Clone(listed)
+		default:
+			clients = append(clients, listed...)
+		}
+	}
+
+	slices.Sort(clients)
+	return newest, slices.Compact(clients)
+}
 
 func (p *part) rosterFile() string { return "." + p.Name + ".roster" }
 
@@ -26,8 +56,8 @@ func (x *installation) writeRoster(context.Context) error {
 // that, so only a name that apply could have given counts.
 func (r *run) hasLeftFile(identity string) bool {
 	isNamedAfter := func(p *part) bool { return strings.HasPrefix(path.Base(identity), p.Name+"-") }
-	listsClient := func(in *instance) bool { return !in.isRefused && slices.Contains(in.state.Roster, identity) }
-	return slices.ContainsFunc(parts, isNamedAfter) && slices.ContainsFunc(r.instances, listsClient)
+	_, clients := r.readNewestRoster()
+	return slices.ContainsFunc(parts, isNamedAfter) && slices.Contains(clients, identity)
 }
 
 func (r *run) suspendClients(ctx context.Context, identities []string) error {
@@ -53,6 +83,11 @@ func (a *Apply) suspendDeparted(ctx context.Context) error {
 		roster = append(roster, r.has.identityOf(key))
 	}
 	slices.Sort(roster)
+	number, listed := r.readNewestRoster()
+	if number == 0 || !slices.Equal(listed, slices.Compact(slices.Clone(roster))) {
+		number++
+	}
+	roster = slices.Insert(roster, 0, fmt.Sprint(rosterNumberPrefix, number))
 
 	for _, in := range r.instances {
 		if in.isRefused || slices.Equal(in.state.Roster, roster) {

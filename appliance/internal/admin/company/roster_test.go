@@ -99,3 +99,16 @@ func TestRosterSuspendsNoClientThatApplyCouldNotHaveNamed(t *testing.T) {
 		t.Error("a server can have any client suspended")
 	}
 }
+
+func TestOnlyTheNewestRosterCounts(t *testing.T) {
+	const kept, left = "spiffe://example/tenant/acme/verifier/radius-c", "spiffe://example/tenant/acme/verifier/radius-d"
+	r := &run{Company: &Company{}}
+	r.instances = instances{
+		{state: serverState{Roster: []string{"number=2", left}}},
+		{state: serverState{Roster: []string{"number=1", kept}}}, // it was suspended during the last apply
+		{state: serverState{Roster: []string{kept}}},
+	}
+	if r.hasLeftFile(kept) || !r.hasLeftFile(left) {
+		t.Errorf("the kept server has left: %t; the other: %t", r.hasLeftFile(kept), r.hasLeftFile(left))
+	}
+}
