@@ -56,8 +56,11 @@ func TestAccessPageGivesNoVerdictForAnUnnamedApplication(t *testing.T) {
 func TestApplicationIsFoundByItsShownNameOrItsRule(t *testing.T) {
 	list := &wire.AccessRules{Rules: []wire.Rule{{Name: "closed", Applications: []string{"wiki"}}}}
 	for _, c := range []struct{ name, rule, want string }{
-		{"wiki", "", "wiki"}, {"Wiki", "", "wiki"}, {"My account", "", wire.MyAccount},
-		{"Handbook", "closed", "wiki"}, {"Handbook", "", "Handbook"},
+		{"wiki", "", "wiki"},
+		{"Wiki", "", "wiki"},
+		{"My account", "", wire.MyAccount},
+		{"Handbook", "closed", "wiki"},
+		{"Handbook", "", "Handbook"},
 	} {
 		if got := findApplicationID(list, c.name, c.rule); got != c.want {
 			t.Errorf("%+v gives %q", c, got)

@@ -26,7 +26,7 @@
   const { secret } = document.body.dataset;
   if (secret) {
     if (isComingBack(secret)) endSecretPage();
-    addEventListener("pageshow", (event) => event.persisted && endSecretPage());
+    window.addEventListener("pageshow", (event) => event.persisted && endSecretPage());
   }
 
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions(); // see readZone
