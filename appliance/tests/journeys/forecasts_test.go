@@ -67,7 +67,7 @@ func TestCheckFindsReceiptsThatCannotWork(t *testing.T) {
 	}
 	expectClosed := func(cause string) {
 		t.Helper()
-		s.NewBrowser().EnterPassword("ann").RequireName("note")
+		s.NewBrowser().EnterPassword("ann").RequireText("We could not confirm that")
 		if err := check(); err == nil || !strings.Contains(err.Error(), cause) {
 			t.Errorf("check says %v; want %q", err, cause)
 		}

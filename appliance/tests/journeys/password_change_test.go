@@ -41,7 +41,7 @@ func TestPasswordChangeEndsWhatTheOldPasswordOpened(t *testing.T) {
 	if e.session.IsSignedIn() || s.JoinWiFi("cara", e.appPassword).IsAccept() {
 		t.Error("another session or an app password still works")
 	}
-	replacePassword(form, site.ChosenPassword, "yet another one").RequireName("password")
+	replacePassword(form, site.ChosenPassword, "yet another one").RequireText("This page is no longer shown")
 }
 
 func TestPasswordChangeNeedsASecondFactor(t *testing.T) {

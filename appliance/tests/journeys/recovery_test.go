@@ -128,6 +128,8 @@ func TestSignInOnTheDeviceStopsARecovery(t *testing.T) {
 	s := site.Start(t, site.Config{Policy: site.AllowRecovery})
 	phone, thief := s.InviteOwnApp("ann", false), s.NewBrowser()
 	thief.StartRecovery("ann", rig.Password).RequireName("recovery")
-	phone.SignIfAsked(phone.Browser.EnterPassword("ann").RequireName("device-step")).RequireName("account")
+
+	advice := phone.Browser.EnterPassword("ann").Submit("/step/recovery", site.Fields{"mine": "no"})
+	phone.SignIfAsked(advice.Submit("/step/recovery", nil).RequireName("device-step")).RequireName("account")
 	thief.Get("/recovery").RequireText("The recovery was stopped")
 }

@@ -69,5 +69,5 @@ func TestPublicClientNeedsPKCEAndAClick(t *testing.T) {
 	if after := s.AskUserinfo(got.Access); before.Status != http.StatusOK || after.Status != http.StatusUnauthorized {
 		t.Errorf("userinfo answers %v, and after the logout %v", before, after)
 	}
-	question.Submit("/oidc/confirm", nil).RequireName("sso-password")
+	question.Submit("/oidc/confirm", nil).RequireText("This page is no longer shown")
 }

@@ -148,7 +148,7 @@ func checkSSOMethods(s *site.Site) {
 	laptop.Authorise(site.ChatClient, site.Fields{"prompt": "login"}).EnterSSOPassword("emma").RequireName("step")
 	open := laptop.Authorise(site.TicketsClient).RequireName("step")
 	laptop.LogOut()
-	open.EnterCode(u.App.NextCode()).RequireText("This sign-in is over")
+	open.EnterCode(u.App.NextCode()).RequireText("This page is no longer shown")
 }
 
 func checkSSOGroups(s *site.Site) {
