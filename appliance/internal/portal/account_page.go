@@ -219,8 +219,17 @@ func (p *myAccount) describeQuestion(r *http.Request, c accountChange, question 
 		data["Warning"] = "ask.locks-out"
 	} else if c.By[id] != 0 {
 		data["Warning"] = "ask.signs-out"
+	} else if c.mayEndTrustOfBrowsers(id) {
+		data["Warning"] = "ask.ends-trust"
 	}
 	return data
+}
+
+// mayEndTrustOfBrowsers reports whether a credential is a second factor, and the account has a trusted browser. The
+// account doesn't say with which factor a browser was trusted.
+func (c accountChange) mayEndTrustOfBrowsers(id string) bool {
+	k := findCredential(c.account, id)
+	return k != nil && credential.IsWorkingFactor(*k) && hasCredentialOfKind(c.account, wire.KindBrowser)
 }
 
 // keepRefusedNumber lets "my account" show the number of a refused change again, so that the person can correct it.

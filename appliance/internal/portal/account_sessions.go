@@ -35,6 +35,12 @@ func (p *myAccount) listSessions(w http.ResponseWriter, r *http.Request, own ses
 // It needs no fresh proof, because it only removes access.
 func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request, own session, a *wire.Account) {
 	id := r.PostForm.Get("session")
+	if id == wire.AllSessions && a.Recovery != nil && r.PostForm.Get("sure") == "" { // this may be their last way in
+		data := map[string]any{"Question": "ask.end-all", "Do": "", "Session": id}
+		p.renderPage(w, r, view{Page: "question", Title: "ask.end-all.title", Data: data})
+		return
+	}
+
 	signedOut := infoFlash("session.signed-out")
 	err := p.endClusterSession(r.Context(), own.Account, id)
 	if err == nil && id == wire.AllSessions {

@@ -1,6 +1,8 @@
 package portal
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,8 +35,12 @@ type recoveryPass struct {
 }
 
 const (
-	recoveryPath   = "/recovery"
-	recoveryCookie = "recovery"
+	// recoveryPath always asks for a password or a link, because the last user of this browser may have left.
+	recoveryPath = "/recovery"
+	// followParameter is added to it for the page of the recovery in recoveryCookie, which lasts as long as a session.
+	followParameter = "follow"
+	recoveryCookie  = "recovery"
+
 	// recoveryPassLifetime is more than the longest wait that a policy can set, and the two weeks in which a recovery can be finished.
 	recoveryPassLifetime = 120 * 24 * time.Hour
 
@@ -91,9 +97,11 @@ func (p *recoveryFlow) requireRecoveryOffer(w http.ResponseWriter, r *http.Reque
 
 func (p *recoveryFlow) showRecoveryPage(w http.ResponseWriter, r *http.Request) {
 	var pass recoveryPass
+	isAsked := r.URL.Query().Has(followParameter)
+
 	switch {
 	case !p.requireRecoveryOffer(w, r):
-	case p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass) && p.browsers.belongsTo(r, pass.Account):
+	case isAsked && p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass) && p.browsers.belongsTo(r, pass.Account):
 		p.showRecovery(w, r, pass, p.takeFlash(w, r))
 	default:
 		p.showRecoveryStart(w, r, flash{}, http.StatusOK)
@@ -124,14 +132,8 @@ func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 		p.showCallError(w, r, "starting a recovery", err)
-	case answer.Outcome == wire.Running && p.isFollowing(r, answer.Recovery):
-		http.Redirect(w, r, recoveryPath, http.StatusSeeOther)
 	case answer.Outcome == wire.Running:
-		pass := recoveryPass{Account: a.Account, Recovery: answer.Recovery.ID}
-		p.renderPage(w, r, view{
-			Page: "recovery-running", Title: "recovery-running.title", Data: p.languageOf(r).FormatValue(answer.Recovery.StartedAt),
-			Flow: p.seal(forWithdrawing, time.Now().Add(sessionLifetime), pass),
-		})
+		p.showRunningRecovery(w, r, a.Account, answer.Recovery)
 	case answer.Outcome != wire.Done:
 		p.showMessage(w, r, http.StatusConflict, notePage("note.recovery-too-soon", "time", answer.RetryAt))
 	default:
@@ -141,18 +143,43 @@ func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isFollowing reports whether this browser has the pass of a recovery.
-func (p *recoveryFlow) isFollowing(r *http.Request, recovery *wire.Recovery) bool {
-	var pass recoveryPass
-	return p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass) && pass.Recovery == recovery.ID
+// showRunningRecovery answers the password of a user whose recovery runs already. Without its pass, they can only stop it.
+func (p *recoveryFlow) showRunningRecovery(w http.ResponseWriter, r *http.Request, account string, recovery *wire.Recovery) {
+	for _, name := range []string{savedPassCookieName(account), recoveryCookie} {
+		var pass recoveryPass
+		if p.unseal(forFollowing, p.readCookie(r, name), &pass) && pass.Recovery == recovery.ID {
+			p.redirectToRecovery(w, r, pass, flash{})
+			return
+		}
+	}
+
+	p.renderPage(w, r, view{
+		Page: "recovery-running", Title: "recovery-running.title", Data: p.languageOf(r).FormatValue(recovery.StartedAt),
+		Flow: p.seal(forWithdrawing, time.Now().Add(sessionLifetime), recoveryPass{Account: account, Recovery: recovery.ID}),
+	})
 }
 
-// redirectToRecovery answers a form with an address that works for as long as the recovery lasts. Only call it with a pass for following.
+// savedPassCookieName names the cookie that keeps a pass for its user, who needs their password to use it. It differs for
+// each account, because users share computers.
+func savedPassCookieName(account string) string {
+	return fmt.Sprintf("recovery-%.6x", sha256.Sum256([]byte(account)))
+}
+
+// forgetRecoveryPass deletes the cookies of a recovery that is over.
+func (p *recoveryFlow) forgetRecoveryPass(w http.ResponseWriter, account string) {
+	p.setCookie(w, recoveryCookie, "", 0)
+	p.setCookie(w, savedPassCookieName(account), "", 0)
+}
+
+// redirectToRecovery answers a form with the page of a recovery. Only call it with a pass for following.
 func (p *recoveryFlow) redirectToRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass, said flash) {
-	p.setCookie(w, recoveryCookie, p.sealRecoveryPass(pass), recoveryPassLifetime)
-	address := recoveryPath
+	sealed := p.sealRecoveryPass(pass)
+	p.setCookie(w, recoveryCookie, sealed, sessionLifetime)
+	p.setCookie(w, savedPassCookieName(pass.Account), sealed, recoveryPassLifetime)
+
+	address := recoveryPath + "?" + followParameter
 	if r.URL.Path == "/recovery/send" || r.URL.Path == "/recovery/code" && said.Bad {
-		address += "?sent"
+		address += "&sent"
 	}
 	p.storeFlash(w, r, said)
 	http.Redirect(w, r, address, http.StatusSeeOther)
@@ -236,17 +263,18 @@ func (p *recoveryFlow) showRecovery(w http.ResponseWriter, r *http.Request, pass
 		return
 	}
 	if err != nil {
-		p.showRecoveryIsOver(w, r, recoveryLinkPage)
+		p.showRecoveryIsOver(w, r, pass, recoveryLinkPage)
 		return
 	}
 	if page, isOver := recoveryOverPages[recovery.State]; isOver {
-		p.showRecoveryIsOver(w, r, page)
+		p.showRecoveryIsOver(w, r, pass, page)
 		return
 	}
 	sealed := p.sealRecoveryPass(pass)
 	canBeSooner := recovery.State == wire.RecoveryWaiting && recovery.ReadyAt.After(recovery.FloorAt)
 	finish := deviceapp.Path + "#recover?token=" + sealed
 	p.renderPage(w, r, view{Page: "recovery", Title: "recovery.title", Said: said, Flow: sealed, Data: map[string]any{
+		"Name":        pass.Name,
 		"Recovery":    recovery,
 		"Link":        p.URL + recoveryPath + "#token=" + sealed,
 		"Finish":      finish,
@@ -274,8 +302,8 @@ func (p *recoveryFlow) readAndVouchForRecovery(r *http.Request, pass recoveryPas
 	return answer.Recovery, nil
 }
 
-func (p *recoveryFlow) showRecoveryIsOver(w http.ResponseWriter, r *http.Request, page messagePage) {
-	p.setCookie(w, recoveryCookie, "", 0)
+func (p *recoveryFlow) showRecoveryIsOver(w http.ResponseWriter, r *http.Request, pass recoveryPass, page messagePage) {
+	p.forgetRecoveryPass(w, pass.Account)
 	p.showMessage(w, r, http.StatusOK, page)
 }
 
@@ -325,11 +353,11 @@ func (p *recoveryFlow) withdrawRecovery(w http.ResponseWriter, r *http.Request, 
 	err := p.Cluster.WithdrawRecovery(web.Once(r), pass.Account, pass.Recovery)
 	switch name := wire.ProblemName(err); {
 	case name == "ended" || name == "not-found":
-		p.showRecoveryIsOver(w, r, recoveryWasOverPage)
+		p.showRecoveryIsOver(w, r, pass, recoveryWasOverPage)
 	case err != nil:
 		p.showCallError(w, r, "withdrawing a recovery", err)
 	default:
 		p.Log.Info("recovery withdrawn", "account", p.people.findLogin(r.Context(), pass.Account), "address", clientAddress(r))
-		p.showRecoveryIsOver(w, r, recoveryOverPages[wire.RecoveryWithdrawn])
+		p.showRecoveryIsOver(w, r, pass, recoveryOverPages[wire.RecoveryWithdrawn])
 	}
 }

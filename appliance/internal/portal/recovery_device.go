@@ -123,6 +123,6 @@ func (p *recoveryFlow) finishRecovery(ctx context.Context, call deviceapp.Call, 
 		return nil, err
 	}
 	p.Log.Info("recovery completed", "account", p.people.findLogin(ctx, pass.Account), "entry", answer.Entry, "address", clientAddress(call.Request))
-	p.setCookie(call.Writer, recoveryCookie, "", 0)
+	p.forgetRecoveryPass(call.Writer, pass.Account)
 	return p.app.CompleteEnrolment(ctx, call, answer.Issued.Binding), nil
 }

@@ -81,7 +81,8 @@ func (p *secondFactor) chooseSignIn(
 		return q, true
 	}
 
-	if trust := p.trustedBrowsers.readTrust(r, s.Account); trust.Token != "" {
+	trust := p.trustedBrowsers.readTrust(r, s.Account)
+	if trust.Token != "" && !trust.isRevokedIn(a) {
 		q.Browser, q.BrowserToken = wire.NewSecret(trust.Browser), wire.NewSecret(trust.Token)
 	}
 	device := p.findOwnDevice(r, a, policy.Offers)

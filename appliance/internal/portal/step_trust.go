@@ -24,6 +24,11 @@ type browserTrust struct {
 	Credential     string `json:",omitzero"` // its id in the account, by which a sign-out finds its sessions
 }
 
+// isRevokedIn reports whether the account is known not to trust the browser any more.
+func (t browserTrust) isRevokedIn(a *wire.Account) bool {
+	return t.Credential != "" && findCredential(a, t.Credential) == nil
+}
+
 // trustCookieName returns the name of the cookie that marks a trusted browser.
 // It differs for each account, because users share computers.
 func trustCookieName(account string) string {

@@ -145,7 +145,7 @@ func (w *walk) stopRecovery() {
 	w.phone.See("app-recovery", "Somebody is recovering")
 	w.phone.Click("#stop-recovery")
 	w.phone.See("app-recovery-stopped", "The recovery is stopped")
-	w.laptop.Open(w.site.PortalURL + "/recovery")
+	w.laptop.Open(w.site.PortalURL + "/recovery?follow")
 	w.laptop.See("recovery-stopped", "The recovery was stopped")
 }
 

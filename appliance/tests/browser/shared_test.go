@@ -68,8 +68,7 @@ func (w *sharedWalk) followNewEmployee() {
 	w.DoubleClick("#enter")
 	w.AwaitElement("#two-factor")
 
-	bobs.Click("#done")
-	bobs.See("old-tab", "This page is no longer shown")
+	bobs.AwaitElement("main:not(:has(#codes)) h1") // without a click
 }
 
 func (w *sharedWalk) leaveAppPassword() {
@@ -128,6 +127,7 @@ func (w *sharedWalk) recoverWhileWorking() {
 
 	w.site.Clock.Advance(14 * site.Day)
 	w.Open(link)
+	w.Click("#follow")
 	w.Click("#finish")
 	w.Fill("#password", rig.Password)
 	w.DoubleClick("#continue")

@@ -42,7 +42,7 @@ func TestAnswerNoStopsAStrangersRecovery(t *testing.T) {
 	laptop.EnterPassword("ann").Submit("/step/recovery", site.Fields{"mine": "no"}).
 		RequireText("somebody knows your password").Submit("/step/recovery", nil).RequireName("account")
 
-	stranger.Get("/recovery").RequireText("The recovery was stopped")
+	stranger.Get("/recovery?follow").RequireText("The recovery was stopped")
 	s.Clock.Advance(2 * site.Day)
 	stranger.StartRecovery("ann", rig.Password).RequireText("A recovery can’t start yet")
 }
@@ -98,7 +98,43 @@ func TestOnlyTheOwnLinkOfARecoveryWaivesThePause(t *testing.T) {
 	laptop.StartRecovery("ann", rig.Password).RequireName("recovery")
 
 	s.NewBrowser().StartRecovery("ann", rig.Password).RequireText("not even you").Submit("/recovery/withdraw", nil)
-	laptop.Get("/recovery").RequireText("The recovery was stopped")
 	s.Clock.Advance(2 * site.Day)
 	laptop.StartRecovery("ann", rig.Password).RequireText("A recovery can’t start yet")
+}
+
+func TestColleaguesRecoverTheirAccountsInOneBrowser(t *testing.T) {
+	t.Parallel()
+	s, laptop, _ := startWithTrustedLaptop(t)
+	s.EnrolApp(s.Invite("bob"))
+	annsLink := laptop.StartRecovery("ann", rig.Password).RequireText("For ann").ReadRecoveryLink()
+
+	laptop.Get("/recovery").RequireName("recovery-start")
+	laptop.StartRecovery("bob", rig.Password).RequireText("For bob")
+	laptop.OpenLink(annsLink).RequireText("For ann")
+
+	laptop.StartRecovery("bob", rig.Password).RequireText("For bob").Submit("/sign-out", nil)
+	laptop.Get("/recovery?follow").RequireName("recovery-start")
+	laptop.Restart()
+	laptop.StartRecovery("ann", rig.Password).RequireName("recovery").RequireText("For ann")
+}
+
+func TestPagesAskBeforeTheLastTrustedBrowserEnds(t *testing.T) {
+	t.Parallel()
+	for _, way := range []string{"suspension", "sign-out everywhere"} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			s, laptop, _ := startWithTrustedLaptop(t)
+			laptop.StartRecovery("ann", rig.Password)
+			account := laptop.EnterPassword("ann").Submit("/step/recovery", site.Fields{"mine": "yes"})
+
+			if way == "suspension" {
+				app := site.Fields{"do": "suspend", "id": s.FindNewestCredential("ann", wire.KindAuthenticator)}
+				account.Submit("/change", app).RequireText("lose that trust").Submit("/change", site.Fields{"sure": "yes"})
+			} else {
+				account.Submit("/end-session", site.Fields{"session": wire.AllSessions}).
+					RequireText("No browser stays trusted").Submit("/end-session", site.Fields{"sure": "yes"})
+			}
+			laptop.EnterPassword("ann").RequireName("step")
+		})
+	}
 }

@@ -30,7 +30,7 @@ func TestRecoveryWaitsAndEndsOnANewDevice(t *testing.T) {
 
 	s.Clock.Advance(8 * site.Day)
 	laptop.Restart()
-	laptop.Get("/recovery").RequireText("Your recovery is waiting")
+	laptop.StartRecovery("ann", rig.Password).RequireText("Your recovery is waiting")
 	s.Clock.Advance(2 * site.Day)
 	s.NewBrowser().OpenLink(link).RequireText("Your recovery is ready")
 	stranger := s.NewBrowser().StartRecovery("ann", rig.Password).RequireText("under way")
@@ -54,7 +54,7 @@ func TestRecoveryWaitsAndEndsOnANewDevice(t *testing.T) {
 	}
 	_, again := s.FinishRecovery(link, rig.Password)
 	s.RequireProblem(again, "recovery-over")
-	laptop.Get("/recovery").RequireText("Your account is recovered")
+	laptop.Get("/recovery?follow").RequireText("Your account is recovered")
 }
 
 func TestRecoveryIsStoppedByADeviceOrByItsOwner(t *testing.T) {
@@ -63,7 +63,7 @@ func TestRecoveryIsStoppedByADeviceOrByItsOwner(t *testing.T) {
 	phone, thief := s.InviteOwnApp("ann", false), s.NewBrowser()
 	link := thief.StartRecovery("ann", rig.Password).ReadRecoveryLink()
 	s.RequireProblem(phone.DecideRecovery(wire.Cancel), "")
-	thief.Get("/recovery").RequireText("The recovery was stopped")
+	thief.Get("/recovery?follow").RequireText("The recovery was stopped")
 	thief.StartRecovery("ann", rig.Password).RequireText("A recovery can’t start yet")
 
 	s.Clock.Advance(15 * site.Day)
@@ -131,5 +131,5 @@ func TestSignInOnTheDeviceStopsARecovery(t *testing.T) {
 
 	advice := phone.Browser.EnterPassword("ann").Submit("/step/recovery", site.Fields{"mine": "no"})
 	phone.SignIfAsked(advice.Submit("/step/recovery", nil).RequireName("device-step")).RequireName("account")
-	thief.Get("/recovery").RequireText("The recovery was stopped")
+	thief.Get("/recovery?follow").RequireText("The recovery was stopped")
 }

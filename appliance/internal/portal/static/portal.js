@@ -29,6 +29,21 @@
     window.addEventListener("pageshow", (event) => event.persisted && endSecretPage());
   }
 
+  // Forms get another token when the browser's user has signed out, or another one has come. A tab that still shows a
+  // secret then asks the portal again.
+  const formToken = document.querySelector("[name=csrf]")?.getAttribute("value");
+  if (formToken) {
+    const tabs = new BroadcastChannel("strongroom-form-token");
+    tabs.postMessage(formToken);
+    if (secret || document.querySelector(".qr, #recovery-link")) {
+      tabs.addEventListener("message", (event) => {
+        if (event.data === formToken) return;
+        document.querySelector("main")?.remove();
+        location.reload();
+      });
+    }
+  }
+
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions(); // see readZone
   const secure = location.protocol === "https:" ? "; secure" : "";
   document.cookie = `${document.body.dataset.zoneCookie}=${timeZone}; path=/; samesite=lax${secure}`;
