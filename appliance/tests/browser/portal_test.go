@@ -163,6 +163,7 @@ func (w *walk) finishRecovery() {
 
 	w.site.Clock.Advance(13 * site.Day) // a day less than the wait without the device's word
 	w.laptop.Open(link)
+	w.laptop.Click("#follow")
 	w.laptop.See("recovery-ready", "Your recovery is ready")
 	w.laptop.Click("#finish")
 	w.laptop.See("app-recover", "Finish your recovery")

@@ -4,6 +4,7 @@ package models
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -191,6 +192,7 @@ func (h *history) keepVeto(link string, i *invitation) {
 func (h *history) keepQRCode(qrCode *site.Page, c *credential) *artefact {
 	a := &artefact{name: "the page with the QR code of " + c.name, worksOnce: true, credential: c}
 	a.expect = func() expectation { return h.oracle.expectFirstCode(c) }
+	var firstCodes []string
 	a.try = func() outcome {
 		a.isRetired = c.endReason != "" // the seed itself is still tried
 		if !c.isUnconfirmed && qrCode.Reload().Name() == "enrol" {
@@ -198,6 +200,13 @@ func (h *history) keepQRCode(qrCode *site.Page, c *credential) *artefact {
 		}
 		answer := qrCode.Submit("/enrol", site.Fields{"code": readAppCode(h, c, time.Time{})})
 		confirmed := answer.Name() == "backup-codes"
+		if confirmed && !c.isUnconfirmed && slices.Equal(answer.ReadBackupCodes(), firstCodes) {
+			return h.judgePage(answer, false) // as after a double click, it is the page of the first answer
+		}
+		if confirmed {
+			firstCodes = answer.ReadBackupCodes()
+		}
+
 		h.recordUse(c, confirmed)
 		h.addBackupCodes(answer.ReadBackupCodes())
 		if !confirmed && c.isUnconfirmed {

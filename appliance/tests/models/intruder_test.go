@@ -199,7 +199,9 @@ func reportPhoneLost(b *breakIn) {
 }
 
 func reportPhoneLostInTrustedBrowser(b *breakIn) {
-	b.enterPassword(b.laptop)
+	if question := b.enterPassword(b.laptop); question.Name() == "recovery-question" {
+		question.Submit("/step/recovery", site.Fields{"mine": "no"}).Submit("/step/recovery", nil)
+	}
 	b.laptop.ChangeAccount(site.Fields{"do": "lost", "id": b.phone.ID}).RequireText("The lost device is suspended")
 	b.keepStolenPhone()
 }

@@ -77,22 +77,24 @@ func (c *Clock) convertRequestTimes(next http.Handler) http.Handler {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.ContentLength = int64(len(body))
 		if r.Method == http.MethodGet && path.Dir(r.URL.Path) == "/v1/accounts" {
-			c.convertPasswordWatch(w, r, next)
+			c.convertPasswordTimes(w, r, next)
 		} else {
 			next.ServeHTTP(w, r)
 		}
 	})
 }
 
-var watchField = regexp.MustCompile(`"changed_after":"([^"]+)"`)
+var passwordTimeField = regexp.MustCompile(`"(changed_after|password_reset_from)":"([^"]+)"`)
 
-// convertPasswordWatch serves an account with password_watch by the machine's clock, which the directory has too.
-func (c *Clock) convertPasswordWatch(w http.ResponseWriter, r *http.Request, next http.Handler) {
+// convertPasswordTimes serves an account's times about passwords by the machine's clock, which the directory and the
+// phone app have too.
+func (c *Clock) convertPasswordTimes(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	answer := httptest.NewRecorder()
 	next.ServeHTTP(answer, r)
-	body := watchField.ReplaceAllFunc(answer.Body.Bytes(), func(field []byte) []byte {
-		nodeTime, _ := time.Parse(time.RFC3339Nano, string(watchField.FindSubmatch(field)[1]))
-		return fmt.Appendf(nil, `"changed_after":%q`, c.convertNodeTime(nodeTime).Format(time.RFC3339Nano))
+	body := passwordTimeField.ReplaceAllFunc(answer.Body.Bytes(), func(field []byte) []byte {
+		parts := passwordTimeField.FindSubmatch(field)
+		nodeTime, _ := time.Parse(time.RFC3339Nano, string(parts[2]))
+		return fmt.Appendf(nil, "%q:%q", parts[1], c.convertNodeTime(nodeTime).Format(time.RFC3339Nano))
 	})
 
 	maps.Copy(w.Header(), answer.Header())
