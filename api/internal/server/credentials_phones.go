@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/nyaruka/phonenumbers"
+	"github.com/nyaruka/phonenumbers/v2"
 
 	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/wire"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/nyaruka/phonenumbers"
+	"github.com/nyaruka/phonenumbers/v2"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/tabular"

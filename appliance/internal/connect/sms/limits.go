@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nyaruka/phonenumbers"
+	"github.com/nyaruka/phonenumbers/v2"
 
 	"strongroom.internal/appliance/internal/base/ratelimit"
 )

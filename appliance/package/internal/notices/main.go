@@ -22,7 +22,7 @@ import (
 
 // embeddedDataOrigins has the origin of the data that packages of others embed. A module's licence file doesn't always cover it.
 var embeddedDataOrigins = map[string]string{
-	"github.com/nyaruka/phonenumbers": "The metadata of libphonenumber. Copyright The Libphonenumber Authors.\n" +
+	"github.com/nyaruka/phonenumbers/v2": "The metadata of libphonenumber. Copyright The Libphonenumber Authors.\n" +
 		"Apache License 2.0: /usr/share/common-licenses/Apache-2.0. Source: https://github.com/google/libphonenumber",
 	"golang.org/x/net/publicsuffix": "The Public Suffix List.\n" +
 		"Mozilla Public License 2.0: /usr/share/common-licenses/MPL-2.0. Source: https://publicsuffix.org/list/",
