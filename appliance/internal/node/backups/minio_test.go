@@ -116,7 +116,7 @@ func TestInteropMinIORestoresAChainOverASlowLinkThatBreaks(t *testing.T) {
 	c.Every = time.Nanosecond
 	s := steppedSchedule{Schedule: NewSchedule(*c, n.Node, hclog.NewNullLogger()), t: t}
 	for i := range 4 {
-		n.FillAccounts(t, fmt.Sprint("more", i), 1)
+		n.FillAccounts(t, fmt.Sprint("more", i), 300) // a backup without a new tile of the log is left out of the chain
 		s.backUpNow()
 	}
 
