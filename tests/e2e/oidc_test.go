@@ -192,8 +192,11 @@ func (rp relyingParty) visitor() oidcVisitor {
 
 func (v oidcVisitor) open(at rig.Portal, request url.Values, want string) (page string) {
 	v.t.Helper()
-	if page = v.read(v.web.PostForm(at.URL+"/oidc/authorize", request)); strings.Contains(page, "One moment") {
-		return v.post(at.URL+"/oidc/prompt", "", want)
+	page = v.read(v.web.PostForm(at.URL+"/oidc/authorize", request))
+	for range 2 { // once to get the cookies, and once more if the browser had another user
+		if strings.Contains(page, "One moment") {
+			page = v.post(at.URL+"/oidc/prompt", "", "")
+		}
 	}
 	if !strings.Contains(page, want) {
 		v.t.Fatalf("the page lacks %q:\n%s", want, page)

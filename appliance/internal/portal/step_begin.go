@@ -82,13 +82,14 @@ func (p *secondFactor) chooseSignIn(
 	}
 
 	trust := p.trustedBrowsers.readTrust(r, s.Account)
-	if trust.Token != "" && !trust.isRevokedIn(a) {
+	if trust.Token != "" { // a revoked one too, so that the log shows the try
 		q.Browser, q.BrowserToken = wire.NewSecret(trust.Browser), wire.NewSecret(trust.Token)
 	}
 	device := p.findOwnDevice(r, a, policy.Offers)
 	canDeviceSign := device != nil && policy.Offers.TrustedBrowsers && q.BrowserToken.IsZero()
+	isTrusted := trust.Token != "" && !trust.isRevokedIn(a)
 
-	if recovery := findRunningRecovery(a); recovery != nil && (canDeviceSign || !q.BrowserToken.IsZero()) {
+	if recovery := findRunningRecovery(a); recovery != nil && (canDeviceSign || isTrusted) {
 		if s.KeptRecovery != recovery.ID {
 			p.askAboutRecovery(w, r, *s, *recovery)
 			return q, false
