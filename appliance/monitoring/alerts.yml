@@ -329,7 +329,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The first CA certificate expires within 90 days. Nodes and Go clients need no help.
-          runbook: Run `strongroom client renew` for each client whose authority.pem has only one certificate. See "Certificates" in nodes.md.
+          runbook: Run `strongroom client renew` for each client whose authority.pem has only one certificate.
       - alert: StrongroomSealAtRisk
         expr: max by (job, instance) (strongroom_troubles{cause="seal-at-risk"}) > 0
         for: 5m
@@ -549,7 +549,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Accounts with the names of disabled users still work, because they may be service accounts.
-          runbook: List them with `strongroom connect directory run --dry-run`. See "Accounts that aren't linked" in directory-sync.md.
+          runbook: List them with `strongroom connect directory run --dry-run`. Put service accounts into exempt_accounts, and give the number of the rest to `--allow-matches`.
       - alert: StrongroomInvitationsWait
         expr: max without (kind) (strongroom_directory_troubles{kind=~"mail-fails|uninvited"}) > 0
         for: 3h

@@ -320,7 +320,7 @@ func (c *company) expectOutcome(fob keyFob, counter int, want string) {
 }
 
 func (c *company) replaceNode() {
-	steps := c.readSteps(4, "block:replace-node-remove", "block:replace-node-admit")
+	steps := c.readSteps(4, "block:replace-node-remove", "block:add-node-pair", "block:add-node-admit")
 	remove, pair, admit, ceremony := steps[0], steps[1], steps[2], steps[3]
 	c.servers[2].destroy()
 	c.doApproved(paste(remove, map[string]string{"n3": c.find(`\b(server3-\w{4})\b`, c.alice.do("strongroom cluster status || test $? = 6"))}))

@@ -29,7 +29,6 @@ strongroom client admit --role helpdesk --tenant acme --name hal --out hal
 	}
 	run(codeblock.Text(t, "block:invite-users"))
 	enrol("grep -oP '^dora,.*token=\\K\\w+' invitations.csv")
-	run(codeblock.Text(t, "block:list-accounts"))
 	run("printf 'alice\\ndora\\nerik\\n' >logins.txt; strongroom account invite ªlice --client-config web-1.toml\n")
 	if said := run(codeblock.Text(t, "block:find-second-spellings")); !strings.Contains(said, "ªlice") ||
 		strings.Contains(said, "dora") {

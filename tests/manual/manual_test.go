@@ -70,7 +70,7 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	lose(n3)
 	d.Follow("block:replace-node-remove")
 	unpack(map[string]*firmwaresim.Chassis{"NODE4": n3})
-	follow("nodes n3-2", "block:replace-node-admit")
+	follow("nodes n3-2", "block:add-node-pair", "block:add-node-admit")
 	d.Nodes["n4"] = n3
 	works(2)
 	rig.Check(t, n3.Pause())

@@ -44,9 +44,7 @@ func TestNodesMoveToOtherAddresses(t *testing.T) {
 	for _, c := range r.Chassis {
 		rig.Check(t, c.PowerOff())
 		rig.Check(t, r.Move(c))
-		d := r.Desk(t)
-		d.Nodes["n2"] = c
-		d.Follow("block:move-node")
+		rig.Check(t, c.PowerOn(t.Context()))
 		know(c)
 	}
 	var peers []string

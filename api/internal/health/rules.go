@@ -253,7 +253,7 @@ func checkAuthorityEnd(f *facts) []wire.Trouble {
 	left := f.authorityEnds.Sub(f.now)
 	return warnIf(left > 0 && left < certificateWarning, wire.Trouble{
 		Due: f.authorityEnds, StopsSignIns: true, Text: "the first CA certificate expires at " + formatTime(f.authorityEnds),
-		Fix: "Run `strongroom client renew` for each client whose authority.pem has only one certificate. See \"Certificates\" in nodes.md.",
+		Fix: "Run `strongroom client renew` for each client whose authority.pem has only one certificate.",
 	})
 }
 

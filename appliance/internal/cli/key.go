@@ -145,9 +145,7 @@ added. Protect both safes equally. If --to names a new folder, the command creat
 The second safe gets the first one's passphrase, and a new state key if that safe's secrets were renewed. A new one takes
 two people at a terminal, or --single-custodian.
 
-The nodes accept keys only from the safe that operators have approved. To switch to the second one, run strongroom key rotate with it.
-
-In a cluster of an earlier release, the token of each node is a safe. Copy the keys to a real one.`,
+The nodes accept keys only from the safe that operators have approved. To switch to the second one, run strongroom key rotate with it.`,
 		Example: "  strongroom key copy --safe safe.toml --to second.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			defer func() { err = errors.Join(err, s.Close(), second.Close()) }()
