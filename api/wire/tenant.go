@@ -43,7 +43,7 @@ type Webhook struct {
 type Policy struct {
 	// Whether a user who has never had a second factor is refused (required), or signs in with the password (optional).
 	// Absent: it stays as it is. A new tenant starts as required if it is managed, and otherwise as optional. With
-	// enrol_until, it is required. It needs feature level 10.
+	// enrol_until, it is required.
 	SecondFactor string `json:"second_factor,omitzero" enum:"required,optional"`
 	// Existing seeds can be imported as otpauth URIs.
 	AllowImport bool `json:"allow_import,omitzero"`
@@ -122,7 +122,7 @@ type Policy struct {
 	// two accounts would become one.
 	FoldNames bool `json:"fold_names,omitzero"`
 	// Names that differ only in case, such as Ann and ann, are different users. Otherwise, a name without an account is
-	// refused if it differs from an account's only in case. It excludes fold_names, and needs feature level 10.
+	// refused if it differs from an account's only in case. It excludes fold_names.
 	CaseSensitiveNames bool `json:"case_sensitive_names,omitzero"`
 	// An employer owns the accounts: officers can reset and unlock them, and the owner can't stop a deletion. An account that
 	// is older than this setting becomes managed after removal_days, and its owner is notified first.
@@ -144,7 +144,7 @@ type Policy struct {
 	// How long an invitation or a temporary pass of officers waits, so that the owner can stop it. Default: 15.
 	ResetWaitMinutes int `json:"reset_wait_minutes,omitzero" minimum:"0" maximum:"10080"`
 	// An invitation or a temporary pass of officers works at once, so the owner can't stop an impostor. It excludes
-	// reset_wait_minutes, and needs feature level 10.
+	// reset_wait_minutes.
 	NoResetWait bool `json:"no_reset_wait,omitzero"`
 	// How many days auditors can still get the name, the login and the dates of an erased account. A lower number also
 	// erases the names that are kept already. Default: 0.
