@@ -20,10 +20,13 @@ import (
 	"strings"
 )
 
+const phoneDataOrigin = "The metadata of libphonenumber. Copyright The Libphonenumber Authors.\n" +
+	"Apache License 2.0: /usr/share/common-licenses/Apache-2.0. Source: https://github.com/google/libphonenumber"
+
 // embeddedDataOrigins has the origin of the data that packages of others embed. A module's licence file doesn't always cover it.
 var embeddedDataOrigins = map[string]string{
-	"github.com/nyaruka/phonenumbers/v2": "The metadata of libphonenumber. Copyright The Libphonenumber Authors.\n" +
-		"Apache License 2.0: /usr/share/common-licenses/Apache-2.0. Source: https://github.com/google/libphonenumber",
+	"github.com/nyaruka/phonenumbers/v2":          phoneDataOrigin,
+	"github.com/nyaruka/phonenumbers/v2/metadata": phoneDataOrigin,
 	"golang.org/x/net/publicsuffix": "The Public Suffix List.\n" +
 		"Mozilla Public License 2.0: /usr/share/common-licenses/MPL-2.0. Source: https://publicsuffix.org/list/",
 	"google.golang.org/protobuf/internal/editiondefaults": "Data of this module, under its licence.",
