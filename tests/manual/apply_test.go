@@ -30,6 +30,16 @@ func (c *company) requireNoChange(t *testing.T, work func()) {
 	}
 }
 
+// nameLine returns how an error names the first line of company.toml that has a text.
+func (c *company) nameLine(t *testing.T, text string) string {
+	t.Helper()
+	file, err := os.ReadFile(c.desk.Path("company.toml"))
+	rig.Check(t, err)
+
+	before, _, _ := strings.Cut(string(file), text)
+	return fmt.Sprintf("line %d", strings.Count(before, "\n")+1)
+}
+
 func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 	c.requireNoChange(t, func() {
 		c.run(t, apply, 0, nothingToChange)
@@ -38,9 +48,9 @@ func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 			code     int
 			want     string
 		}{
-			{"browser_days", "browser_dys", 78, "line 7: policy: browser_dys: no such key; did you mean browser_days?"},
-			{"password_and_code", "password_and_cod", 78, "line 55: clients, number 1: accepts"},
-			{"cn=Desk", "cn=Dsek", 78, "line 70: staff_group: the directory has no"},
+			{"browser_days", "browser_dys", 78, c.nameLine(t, "browser_days") + ": policy: browser_dys: no such key; did you mean browser_days?"},
+			{"password_and_code", "password_and_cod", 78, c.nameLine(t, "password_and_code") + ": clients, number 1: accepts"},
+			{"cn=Desk", "cn=Dsek", 78, c.nameLine(t, "cn=Desk") + ": staff_group: the directory has no"},
 			{c.directory.LDAPS, "ldaps://" + rig.FreeAddress(t), 1, "Check the host and the port in ldap.urls"},
 		} {
 			undo := c.editFile(t, mistake.old, mistake.new)
