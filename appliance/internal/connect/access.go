@@ -149,6 +149,26 @@ func (s *service) listMissingFacts(list *wire.AccessRules) (missing []access.Mis
 	return missing
 }
 
+// warnOfExemption names the rules that the connector skips, and what it lacks to apply them. Operators read that before
+// they end the exemption, which would otherwise deny everybody.
+func (s *service) warnOfExemption(list *wire.AccessRules) {
+	for _, a := range s.access.applications {
+		if skipped := a.ListSkippedRules(list); len(skipped) > 0 {
+			const text = "%q skips the rules %+q, because this client is exempt: see rule_exemptions in the policy"
+			s.log.Warn(fmt.Sprintf(text, a.Name, skipped))
+		}
+	}
+
+	withoutExemption := *list
+	withoutExemption.BindsCaller = true
+	missingNow := s.listMissingFacts(list)
+	for _, fact := range s.listMissingFacts(&withoutExemption) {
+		if !fact.IsHarmless && !slices.Contains(missingNow, fact) {
+			s.log.Warn("don't end this client's exemption yet. Without it, " + fact.Error())
+		}
+	}
+}
+
 func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failures []error) {
 	for _, fact := range s.listMissingFacts(list) {
 		if fact.IsHarmless {
@@ -157,12 +177,7 @@ func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failure
 			failures = append(failures, fact)
 		}
 	}
-	for _, a := range s.access.applications {
-		if skipped := a.ListSkippedRules(list); len(skipped) > 0 {
-			const text = "%q skips the rules %+q, because this client is exempt: see rule_exemptions in the policy"
-			s.log.Warn(fmt.Sprintf(text, a.Name, skipped))
-		}
-	}
+	s.warnOfExemption(list)
 	for _, warning := range append(access.WarnOfMisspellings(list, s.access.applications), access.WarnOfHiddenRules(list.Rules)...) {
 		s.log.Warn(warning)
 	}

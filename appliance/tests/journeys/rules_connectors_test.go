@@ -293,6 +293,21 @@ func TestCheckNamesTheRulesThatAnExemptClientSkips(t *testing.T) {
 	expectCheckToSay(s, describePAM(s, ""), `"login" skips the rules ["nobody"]`)
 }
 
+func TestCheckSaysWhatAnExemptClientLacksToApplyTheRules(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRules(t, site.Config{})
+	s.Directory.AddGroup("Blocked", "bob")
+	s.NameGroups("Blocked")
+	s.Policy.RuleExemptions = []string{"pam"}
+	s.SetRules(wire.Rule{Name: "blocked", Groups: []string{"Blocked"}, Deny: true})
+
+	const warning = "don't end this client's exemption yet"
+	expectCheckToSay(s, describePAM(s, ""), warning+`. Without it, the rule blocked holds for everybody at "login"`)
+	if said := fmt.Sprint(s.CheckConnector(describePAM(s, s.LDAPTable()))); strings.Contains(said, warning) {
+		t.Errorf("with a directory, the check says %s", said)
+	}
+}
+
 func TestFrontEndThatIgnoresRulesNeedsAnExemption(t *testing.T) {
 	t.Parallel()
 	s := site.StartWithRules(t, site.Config{})

@@ -27,7 +27,7 @@ func DescribeExemption(e wire.RuleExemption) string {
 	}
 
 	return fmt.Sprintf("these clients are exempt from the access rules of %s: %s. Such a client skips %s. "+
-		"To end that for a connector, run its check, and remove it from rule_exemptions in the policy",
+		"To end that for a connector, fix what its check warns of, and then remove it from rule_exemptions in the policy",
 		e.Tenant, joinClientNames(e.Clients), skipped)
 }
 
