@@ -60,7 +60,7 @@ func enrolLevel5(t *testing.T, x *rig.Tenant) *keptLevel5 {
 
 func (k *keptLevel5) issuePass(t *testing.T, r *rig.Rack) {
 	t.Helper()
-	holder := r.Tenant(t, func(p *wire.Policy) { p.Managed = true }).Person()
+	holder := r.Tenant(t, func(p *wire.Policy) { p.Managed, p.NoResetWait = true, true }).Person()
 	holder.Device()
 	shown, hashes, err := typed.NewPass(rand.Reader, holder.Account, 2)
 	rig.Check(t, err)

@@ -32,7 +32,8 @@ func recordRelease(t *testing.T) {
 	admitLastingClient(t, r)
 
 	deleteWebhooks(t, r,
-		k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant, k.Level9.Enforcing)
+		k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant, k.Level9.Enforcing,
+		k.Level10.Requiring, k.Level10.Optional)
 
 	ctx := rig.Deadline(t, 3*rig.Patience)
 	log, err := r.Auditor(t).GetLog(ctx)
@@ -75,7 +76,7 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 
 	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
 	k.Level7, k.Level8 = enrolLevel7(t, x, older), enrolLevel8(t, x, clock)
-	k.Level9 = enrolLevel9(t, r, k.Level5)
+	k.Level9, k.Level10 = enrolLevel9(t, r, k.Level5), enrolLevel10(t, r)
 
 	k.Credentials = listCredentials(p, older, keysOnly)
 	return k

@@ -107,12 +107,13 @@ type kept struct {
 	BrowserExpires        time.Time
 	TwoStep, RecoveryKey  string // another account, because only two-step verification has recovery keys
 
-	Level4 *keptLevel4 // nil in fixtures of earlier levels
-	Level5 *keptLevel5 // likewise
-	Level6 *keptLevel6 // likewise
-	Level7 *keptLevel7 // likewise
-	Level8 *keptLevel8 // likewise
-	Level9 *keptLevel9 // likewise
+	Level4  *keptLevel4  // nil in fixtures of earlier levels
+	Level5  *keptLevel5  // likewise
+	Level6  *keptLevel6  // likewise
+	Level7  *keptLevel7  // likewise
+	Level8  *keptLevel8  // likewise
+	Level9  *keptLevel9  // likewise
+	Level10 *keptLevel10 // likewise
 }
 
 // The files that a fixture has beside its rack.
@@ -173,6 +174,7 @@ func (o *oldCluster) checkData() {
 	o.checkLevel6()
 	o.checkLevel8()
 	o.checkLevel9()
+	o.checkLevel10()
 }
 
 // oldCluster is the fixture of a release, run by today's program.
