@@ -20,11 +20,14 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// baselineDigest pins the baseline. It changes only when a release replaces that.
-const baselineDigest = "e5d7a08ecb5185601d1377796ab9c3587cb9fe2c91f7ea90b600efbe796454dd"
+// The baseline and its hash. They change only when a release replaces it.
+const (
+	baselineFolder = "testdata/1.11.0"
+	baselineDigest = "e5d7a08ecb5185601d1377796ab9c3587cb9fe2c91f7ea90b600efbe796454dd"
+)
 
 var (
-	record = flag.Bool("record", false, "write the baseline of the release in tests/last-release to testdata")
+	record = flag.Bool("record", false, "write a new baseline to baselineFolder")
 	source = flag.String("source", "", "`folder` with the source tree to observe (default: this one)")
 )
 
@@ -47,7 +50,7 @@ var surfaces = map[string]func(t *testing.T, p *product, known facts) facts{
 }
 
 func TestProgramsKeepWorking(t *testing.T) {
-	p, folder := newProduct(t), baselineFolder(t)
+	p, folder := newProduct(t), baselineFolder
 
 	for _, name := range slices.Sorted(maps.Keys(surfaces)) {
 		t.Run(name, func(t *testing.T) {
@@ -61,15 +64,9 @@ func TestProgramsKeepWorking(t *testing.T) {
 	})
 }
 
-func baselineFolder(t *testing.T) string {
-	t.Helper()
-	version, _ := rig.LastRelease(t)
-	return filepath.Join("testdata", version)
-}
-
 // TestBaselineIsUnchanged first writes the baseline, if -record is set.
 func TestBaselineIsUnchanged(t *testing.T) {
-	folder := baselineFolder(t)
+	folder := baselineFolder
 	if *record {
 		recordBaseline(t, folder)
 	}
