@@ -19,8 +19,13 @@ var pinFlagsByUser = map[uint]pinFlags{
 	pkcs11.CKU_SO:   {pkcs11.CKF_SO_PIN_COUNT_LOW, pkcs11.CKF_SO_PIN_FINAL_TRY, pkcs11.CKF_SO_PIN_LOCKED},
 }
 
+// disconnections are the answers of a token that has lost its connection, such as a network HSM.
+var disconnections = []pkcs11.Error{
+	pkcs11.CKR_DEVICE_REMOVED, pkcs11.CKR_TOKEN_NOT_PRESENT, pkcs11.CKR_SESSION_CLOSED, pkcs11.CKR_SESSION_HANDLE_INVALID,
+}
+
 // logInSparingly logs in, unless a wrong PIN would lock the token. It returns hsm.ErrPIN for any failure that the token
-// has counted, because some answer a wrong PIN with a general error. It destroys the PIN.
+// may have counted, because some answer a wrong PIN with a general error. It destroys the PIN.
 func logInSparingly(user uint, pin *hsm.Secret, readFlags func() (uint, error), logIn func() error) error {
 	defer pin.Destroy()
 	of := pinFlagsByUser[user]
@@ -39,12 +44,21 @@ func logInSparingly(user uint, pin *hsm.Secret, readFlags func() (uint, error), 
 		return nil
 	}
 
-	err = translateError("logging in", err)
+	failure := translateError("logging in", err)
 	after, unread := readFlags()
-	if unread == nil && after&(of.countLow|of.finalTry|of.locked) != 0 && !errors.Is(err, hsm.ErrPIN) {
-		return fmt.Errorf("%w: the token has counted a wrong try (%s)", hsm.ErrPIN, err.Error()) // and isn't hsm.ErrGone
+	if unread != nil || errors.Is(failure, hsm.ErrPIN) {
+		return failure
 	}
-	return err
+
+	signs := after & (of.countLow | of.finalTry | of.locked)
+	if hasErrorCode(err, disconnections...) {
+		signs &^= before // those are from an earlier typo
+	}
+	if signs != 0 {
+		// The failure isn't wrapped, because hsm.ErrGone would have the PIN tried again.
+		return fmt.Errorf("%w: the token has counted a wrong try (%s)", hsm.ErrPIN, failure.Error())
+	}
+	return failure
 }
 
 // logIn is logInSparingly for one of the library's tokens. The caller holds mu for reading.

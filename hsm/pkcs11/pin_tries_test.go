@@ -12,18 +12,30 @@ import (
 )
 
 func TestNoLoginSpendsTheLastTryOrRepeatsACountedOne(t *testing.T) {
+	const (
+		wrongPIN = pkcs11.Error(pkcs11.CKR_PIN_INCORRECT)
+		general  = pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)
+		removed  = pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)
+	)
+
 	for user, of := range pinFlagsByUser {
+		low := of.countLow
 		for name, c := range map[string]struct {
 			before, after uint
 			answer, want  error
 			tries         int
 		}{
-			"a right PIN":                     {tries: 1},
-			"a right PIN after a typo":        {before: of.countLow, tries: 1},
-			"the last try":                    {before: of.countLow | of.finalTry, want: hsm.ErrPIN},
-			"a general error that is counted": {after: of.countLow, answer: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), want: hsm.ErrPIN, tries: 1},
-			"a general error that isn't":      {answer: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), want: hsm.ErrGone, tries: 1},
-			"a wrong PIN without flags":       {answer: pkcs11.Error(pkcs11.CKR_PIN_INCORRECT), want: hsm.ErrPIN, tries: 1},
+			"a right PIN":               {tries: 1},
+			"a right PIN after a typo":  {before: low, tries: 1},
+			"the last try":              {before: low | of.finalTry, want: hsm.ErrPIN},
+			"a wrong PIN without flags": {answer: wrongPIN, want: hsm.ErrPIN, tries: 1},
+
+			"a general error that is counted": {after: low, answer: general, want: hsm.ErrPIN, tries: 1},
+			"a general error that isn't":      {answer: general, want: hsm.ErrGone, tries: 1},
+			"a general error after a typo":    {before: low, after: low, answer: general, want: hsm.ErrPIN, tries: 1},
+
+			"a disconnection that is counted": {after: low, answer: removed, want: hsm.ErrPIN, tries: 1},
+			"a disconnection after a typo":    {before: low, after: low, answer: removed, want: hsm.ErrGone, tries: 1},
 		} {
 			flags, tries := c.before, 0
 			readFlags := func() (uint, error) { return flags, nil }
