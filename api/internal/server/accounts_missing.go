@@ -15,10 +15,14 @@ import (
 var errOtherCase = errors.New("the name differs from another account's only by case")
 
 // takesMissingAccountAsEmpty reports whether the caller is a front-end, for which a name needs no account.
-func (c *call) takesMissingAccountAsEmpty(policy account.Policy) bool {
+func (a *API) takesMissingAccountAsEmpty(c *call, policy account.Policy) (bool, error) {
 	isFrontEnd := rolesOf[c.Role]&(verifier|enroller) != 0
-	wantsNotFound := c.hasIntent(wire.KnownAccountsOnlyHeader) || c.isOfLastRelease()
-	return isFrontEnd && !wantsNotFound && policy.Level >= account.LevelPermits
+	if !isFrontEnd || c.hasIntent(wire.KnownAccountsOnlyHeader) || policy.Level < account.LevelPermits {
+		return false, nil
+	}
+
+	isOld, err := a.isOfLastRelease(c)
+	return !isOld, err
 }
 
 // shouldCreateAccount reports whether the call's command is to create its account, if that is missing.
@@ -27,7 +31,11 @@ func (a *API) shouldCreateAccount(c *call) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if !c.takesMissingAccountAsEmpty(policy) || rolesOf[c.Role]&enroller == 0 {
+	isEmpty, err := a.takesMissingAccountAsEmpty(c, policy)
+	if err != nil {
+		return false, err
+	}
+	if !isEmpty || rolesOf[c.Role]&enroller == 0 {
 		return false, nil
 	}
 	return true, a.checkSpelling(c)
@@ -68,7 +76,11 @@ func (a *API) explainMissingAccount(c *call) error {
 	if err != nil {
 		return err
 	}
-	if !c.takesMissingAccountAsEmpty(policy) {
+	isEmpty, err := a.takesMissingAccountAsEmpty(c, policy)
+	if err != nil {
+		return err
+	}
+	if !isEmpty {
 		return node.ErrNotFound
 	}
 

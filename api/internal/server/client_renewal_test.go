@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"net/http/httptrace"
@@ -18,12 +19,12 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// admitted makes the folder of an auditor, and returns it with the auditor's identity.
+// admitted makes the folder of a client, by default an auditor, and returns it with the identity that an auditor gets.
 func (r *rig) admitted(t *testing.T, request wire.ClientRequest) (client.Folder, string) {
 	t.Helper()
 	folder := client.Folder(t.TempDir())
 	public, err := folder.NewKey()
-	request.PublicKey, request.Role = public, "auditor"
+	request.PublicKey, request.Role = public, cmp.Or(request.Role, "auditor")
 	if err = errors.Join(err, folder.Finish(request.Name, r.Identity.Authority)); err == nil {
 		_, err = r.client(t, "operator/test").AdmitClient(t.Context(), request)
 	}

@@ -18,6 +18,14 @@ func (a *API) commitWithoutApproval(ctx context.Context, c *call, act machine.Co
 	return &wire.Proposal{State: "done"}, err
 }
 
-// isOfLastRelease reports whether the request comes from the Go client of release 1.11. That release's connectors and
-// commands need what wire.KnownAccountsOnlyHeader asks for, and can't send it.
-func (c *call) isOfLastRelease() bool { return strings.HasPrefix(c.r.UserAgent(), "Go-http-client/") }
+// isOfLastRelease reports whether the request may come from the Go client of release 1.11. That release's connectors
+// need what wire.KnownAccountsOnlyHeader asks for, and can't send it. They have Go's default User-Agent, but so have new
+// programs, so a client that was admitted after the upgrade never counts.
+func (a *API) isOfLastRelease(c *call) (bool, error) {
+	if !strings.HasPrefix(c.r.UserAgent(), "Go-http-client/") {
+		return false, nil
+	}
+
+	client, err := a.readClientOfCaller(c)
+	return client.Admitted == 0, err
+}

@@ -75,6 +75,11 @@ func (a *API) readAdmission(ctx context.Context, c *call) (machine.Client, error
 	if err := a.node.Sync(ctx); err != nil {
 		return machine.Client{}, err
 	}
+	return a.readClientOfCaller(c)
+}
+
+// readClientOfCaller returns this node's record for the caller's key. It is zero for a client with a certificate.
+func (a *API) readClientOfCaller(c *call) (machine.Client, error) {
 	return node.View(a.node, func(s machine.State) (machine.Client, error) {
 		client, _, err := s.Client(sha256.Sum256(c.r.TLS.PeerCertificates[0].RawSubjectPublicKeyInfo))
 		return client, err

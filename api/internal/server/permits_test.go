@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -507,7 +508,7 @@ func TestToolsAndTheLastReleaseGetNotFound(t *testing.T) {
 	raw, url := u.rig.raw(t, "tenant/"+u.tenant+"/frontend/raw"), "https://"+u.rig.addr+"/v1/accounts/typo"
 	for name, headers := range map[string][]string{
 		"a tool":           {"User-Agent", "curl", wire.KnownAccountsOnlyHeader, "true"},
-		"the last release": nil, // Go's own User-Agent
+		"the last release": nil, // Go's own User-Agent, and no admission at this level
 	} {
 		headers = append(headers, "Content-Type", "application/json")
 		read := send(t, raw, "GET "+url, "", headers...)
@@ -515,6 +516,22 @@ func TestToolsAndTheLastReleaseGetNotFound(t *testing.T) {
 		if read.problem() != "not-found" || suspension.problem() != "not-found" {
 			t.Errorf("%s gets %s and %s", name, read.body, suspension.body)
 		}
+	}
+}
+
+func TestNewGoProgramIsNotTakenForTheLastRelease(t *testing.T) {
+	u := newSiteUser(t, wire.Policy{SecondFactor: "required"})
+	folder, _ := u.rig.admitted(t, wire.ClientRequest{Role: "frontend", Tenant: u.tenant, Name: "web"})
+	config, err := folder.TLS()
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain := &http.Client{Transport: &http.Transport{TLSClientConfig: config}}
+	defer plain.CloseIdleConnections()
+
+	read := send(t, plain, "GET https://"+u.rig.addr+"/v1/accounts/newcomer", "")
+	if read.problem() != "enrolment-needed" {
+		t.Errorf("a name without an account gets %s", read.body)
 	}
 }
 
