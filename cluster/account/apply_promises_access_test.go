@@ -50,7 +50,9 @@ func (x *deed) recoveryThen() recoveryPage {
 		}
 	}
 	seen := x.c.Verify != nil || x.c.Enter != nil || x.c.CheckBrowser != nil || x.c.CheckDevice != nil || x.c.VerifyBackupCode != nil || x.c.VerifyTwoStep != nil && x.book.steps.on
-	if x.c.CheckBrowser != nil && x.c.CheckBrowser.KeptRecovery == r.id || x.c.CheckDevice != nil && x.c.CheckDevice.KeptRecovery == r.id {
+	isKeptByBrowser := x.c.CheckBrowser != nil && x.c.CheckBrowser.KeptRecovery == r.id
+	isKeptByDevice := x.c.CheckDevice != nil && x.c.CheckDevice.KeptRecovery == r.id
+	if isKeptByBrowser || isKeptByDevice {
 		seen = false // its owner says that it is theirs
 	}
 	switch q := x.c.RecoveryAct; {

@@ -231,7 +231,8 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 			},
 			"invite": func(rt *rapid.T) {
 				send(rt, func(h *hand) {
-					if h.c.Invite = (&Invite{Hash: token(), Expires: h.c.Time + InvitationLife}); h.in(3) {
+					h.c.Invite = &Invite{Hash: token(), Expires: h.c.Time + InvitationLife}
+					if h.in(3) {
 						h.c.Invite.Expires, h.c.Invite.KeepsEarlier = h.c.Time+hour, true
 					}
 				})

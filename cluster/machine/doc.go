@@ -44,7 +44,7 @@
 // Operators, clients and nodes:
 //
 //	roster.go       operators and their SSH keys
-//	proposals.go    M-of-N approval; changes.go writes differences for the text that operators sign
+//	proposals*      M-of-N approval; changes.go writes differences for the text that operators sign
 //	orders.go       approved proposals in which the safe takes part
 //	client*         the API's clients: admission, renewal, suspension and expiry
 //	founding.go     creating the cluster

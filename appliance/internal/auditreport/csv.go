@@ -36,7 +36,7 @@ func (w *csvWriter) add(e *event, isSelected bool) error {
 	o := e.describeOccasion()
 	line = append(append(line, ','), e.kind...)
 	line = appendCells(line, e.what, e.result)
-	line = appendNames(line, e.person(), e.Tenant)
+	line = appendNames(line, e.nameSubject(), e.Tenant)
 	line = appendCells(line, e.client)
 	line = appendNames(line, o.Application)
 	line = appendCells(line, o.Country, o.Purpose, o.SignIn)

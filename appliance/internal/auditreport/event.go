@@ -34,8 +34,8 @@ type event struct {
 // authority is the proposal that has caused an entry.
 type authority struct{ proposal, proposer, approvers string }
 
-// person names whom an event is about.
-func (e *event) person() string {
+// nameSubject returns the names of the users whom an event is about.
+func (e *event) nameSubject() string {
 	if len(e.about) == 0 {
 		return e.names.label(e.Account, e.Time)
 	}

@@ -45,7 +45,7 @@ func TestRejectedRequestConcernsItsAccountAndItsStaff(t *testing.T) {
 	in := newInterpreter(&people{}, func(e *event) error {
 		for _, pseudonym := range []string{ann, hal, otto} {
 			if e.concerns(func(other string) bool { return other == pseudonym }) {
-				found[pseudonym] = append(found[pseudonym], e.Operation+" of "+e.person())
+				found[pseudonym] = append(found[pseudonym], e.Operation+" of "+e.nameSubject())
 			}
 		}
 		return nil

@@ -104,7 +104,7 @@ func describeDeparture(e *event) string {
 func (l *leavers) addChange(e *event) {
 	x := l.byPseudonym[e.Account]
 	if how := describeDeparture(e); how != "" && (x == nil || x.returned != "") {
-		x = &leaver{entry: formatNumber(e.Index), person: e.person(), how: how, client: e.client, left: e.Time}
+		x = &leaver{entry: formatNumber(e.Index), person: e.nameSubject(), how: how, client: e.client, left: e.Time}
 		l.track(e.Account, e.names.find(e.Account), x)
 	}
 	if x == nil || !e.hasSucceeded() {
@@ -166,7 +166,7 @@ func (l *leavers) addSignIn(e *event) {
 	list.addEvent(e, func() []string {
 		o := e.describeOccasion()
 		return []string{
-			e.person(), e.result, e.describeProof(), formatTime(x.left), cmp.Or(x.returned, "no"),
+			e.nameSubject(), e.result, e.describeProof(), formatTime(x.left), cmp.Or(x.returned, "no"),
 			o.Application, o.Country, e.client,
 		}
 	})

@@ -106,7 +106,7 @@ func (p *page) add(e *event, isSelected bool) error {
 				details += "; asked for by " + e.proposer
 			}
 		}
-		return []string{string(e.kind), e.what, e.person(), e.result, e.client, details}
+		return []string{string(e.kind), e.what, e.nameSubject(), e.result, e.client, details}
 	})
 	return nil
 }
@@ -133,7 +133,7 @@ func (p *page) addToAnswers(e *event) {
 	case e.kind == audit.KindReset, e.proposal != "" && strings.HasPrefix(e.Operation, "resume-") && e.Account != "":
 		p.Resets.addEvent(e, func() []string {
 			return []string{
-				e.person(), e.what, cmp.Or(e.proposer, e.client), e.describeAuthority(),
+				e.nameSubject(), e.what, cmp.Or(e.proposer, e.client), e.describeAuthority(),
 				cmp.Or(e.ticketNumber, notRecorded), cmp.Or(e.describeCallerCheck(), notRecorded), e.describeDetails(),
 			}
 		})
@@ -153,7 +153,7 @@ func (p *page) addSeed(e *event) {
 	}
 	*count++
 	p.Seeds.addEvent(e, func() []string {
-		return []string{e.person(), what, e.Key, e.client, e.describeAuthority() + e.describeSupportCase()}
+		return []string{e.nameSubject(), what, e.Key, e.client, e.describeAuthority() + e.describeSupportCase()}
 	})
 }
 

@@ -136,7 +136,7 @@ func (s *signIns) add(e *event) {
 	s.Attempts.addEvent(e, func() []string {
 		o := e.describeOccasion()
 		return []string{
-			e.person(), e.result, e.describeProof(), e.describeCredential(),
+			e.nameSubject(), e.result, e.describeProof(), e.describeCredential(),
 			o.Application, o.Country, o.Purpose, e.client, o.SignIn,
 		}
 	})

@@ -108,7 +108,8 @@ type issued struct {
 	isSuspended                    bool // the account is, so the handover doesn't work yet
 }
 
-// findIssued returns nil if the proposal has no handover that works: it isn't done, or it was used, suspended, stopped or replaced.
+// findIssued returns nil if the proposal has no handover that works: it isn't done, or it was used, suspended,
+// stopped or replaced.
 func (d *Desk) findIssued(ctx context.Context, p *wire.Proposal, c caseFile) (*issued, error) {
 	if p.State != stateDone || c.policy.Officers == nil {
 		return nil, nil

@@ -62,7 +62,7 @@ func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	p.browsers.claim(w, r, account)
+	p.browsers.claimBrowser(w, r, account)
 	p.setCookie(w, sessionCookie, "", 0)
 	switch {
 	case renews:

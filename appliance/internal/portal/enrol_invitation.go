@@ -149,7 +149,7 @@ func (p *enrolmentFlow) claimBrowserForInvitation(
 	if !hasInvitation(a, token) {
 		return false, nil
 	}
-	p.browsers.claim(w, r, account)
+	p.browsers.claimBrowser(w, r, account)
 	return true, nil
 }
 

@@ -78,6 +78,7 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 	}
 	r.PostForm.Del("key") // the invitation is a new one, also if the form comes again
 	r.PostForm.Set("with", withPasskey)
-	p.redeemInvitation(w, r, p.selfInvitations.sealInvitation(r, letters.Link{Account: n.account, Token: answer.Issued.Invitation}))
+	link := letters.Link{Account: n.account, Token: answer.Issued.Invitation}
+	p.redeemInvitation(w, r, p.selfInvitations.sealInvitation(r, link))
 	return true
 }

@@ -49,7 +49,7 @@ func newDeviceApp(c Config, f *flows) *deviceapp.App {
 		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
 		MarkBrowser: f.secondFactor.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
 		CanChangePassword: c.ChangeExpiredPasswords,
-		ClaimBrowser:      f.browsers.claim,
+		ClaimBrowser:      f.browsers.claimBrowser,
 		Brand:             c.Brand,
 		HasGateways:       len(c.Gateways) > 0,
 		AdmitInvitation:   setup.rules.admitDeviceInvitation,

@@ -127,7 +127,7 @@ func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	p.browsers.claim(w, r, a.Account)
+	p.browsers.claimBrowser(w, r, a.Account)
 	answer, err := p.Cluster.StartRecovery(web.Once(r), a.Account)
 	switch {
 	case err != nil:
@@ -233,7 +233,7 @@ func (p *recoveryFlow) followRecoveryLink(w http.ResponseWriter, r *http.Request
 		return
 	}
 
-	p.browsers.claim(w, r, pass.Account)
+	p.browsers.claimBrowser(w, r, pass.Account)
 	p.redirectToRecovery(w, r, pass, flash{})
 }
 

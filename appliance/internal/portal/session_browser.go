@@ -23,10 +23,10 @@ type browsers struct {
 	records     *browserRecords
 }
 
-// claim makes the browser that of an account's user, and reports whether that has ended somebody else's turn. The
-// browser then has a new id. Call it when the user has given their password, or a link that is right, and before
+// claimBrowser makes the browser that of an account's user, and reports whether that has ended somebody else's turn.
+// The browser then has a new id. Call it when the user has given their password, or a link that is right, and before
 // anything is sealed or reserved for them.
-func (p *browsers) claim(w http.ResponseWriter, r *http.Request, account string) (hasChanged bool) {
+func (p *browsers) claimBrowser(w http.ResponseWriter, r *http.Request, account string) (hasChanged bool) {
 	record := p.records.read(r)
 	hasChanged = slices.ContainsFunc(p.listHoldings(w, r, record), func(h holdings) bool {
 		return !p.isSameAccount(r.Context(), h.Account, account)
@@ -43,9 +43,9 @@ func (p *browsers) claim(w http.ResponseWriter, r *http.Request, account string)
 	return hasChanged
 }
 
-// release leaves the browser without a user. It is false if the cluster may still have some of their sessions. Those
-// can't be used here any more, and the next call or claim ends them.
-func (p *browsers) release(w http.ResponseWriter, r *http.Request) (isComplete bool) {
+// releaseBrowser leaves the browser without a user. It is false if the cluster may still have some of their sessions.
+// Those can't be used here any more, and the next call or claimBrowser ends them.
+func (p *browsers) releaseBrowser(w http.ResponseWriter, r *http.Request) (isComplete bool) {
 	record := p.endTurn(w, r, p.records.read(r))
 	p.records.write(w, r, record)
 	return len(record.Unended) == 0

@@ -184,7 +184,7 @@ func (p *singleSignOn) handleSSOPasswordForm(w http.ResponseWriter, r *http.Requ
 		return
 	}
 
-	p.browsers.claim(w, r, account)
+	p.browsers.claimBrowser(w, r, account)
 	switch {
 	case renews:
 		q.Session = oidc.Session{}

@@ -129,7 +129,7 @@ func (p *logoutFlow) handleSignOutForm(w http.ResponseWriter, r *http.Request) {
 // the user can try again.
 func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
 	s, hasSession := p.ssoSessions.readSSOSessionToEnd(w, r)
-	if !p.browsers.release(w, r) {
+	if !p.browsers.releaseBrowser(w, r) {
 		v := logoutFailedPage.view(http.StatusServiceUnavailable)
 		v.Retry = &retry{Address: "/sign-out", Fields: url.Values{"again": {"yes"}}}
 		p.renderPage(w, r, v)

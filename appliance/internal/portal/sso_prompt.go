@@ -144,7 +144,7 @@ func (p *promptFlow) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.
 	}
 
 	// A request that this browser has opened before claims nothing, or Back would end the next user's turn.
-	if !p.hasOpenedBefore(r) && p.browsers.claim(w, r, account) {
+	if !p.hasOpenedBefore(r) && p.browsers.claimBrowser(w, r, account) {
 		p.requests.reloadPromptWithCookies(w, r, q) // the browser must have its new id first
 		return
 	}

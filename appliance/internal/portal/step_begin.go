@@ -42,7 +42,8 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		return
 	}
 	if in.State == wire.SignInTrusted {
-		p.trustedBrowsers.setTrustCookie(w, s.Account, browserTrust{Browser: q.Browser.Reveal(), Credential: in.Credential}, in.Issued)
+		trust := browserTrust{Browser: q.Browser.Reveal(), Credential: in.Credential}
+		p.trustedBrowsers.setTrustCookie(w, s.Account, trust, in.Issued)
 		p.completeStep(w, r, s, proofOfTrust(in))
 		return
 	}

@@ -49,8 +49,10 @@ var (
 	commonName        = text.NewPattern(`(?i)^(?:cn|uid)=([^,=\\]+)$`)
 	spreadsheetNumber = text.NewPattern(`^\d+[.,]00?$|^\d{1,3}(,\d{3})+$`)
 	mojibake          = text.NewPattern("[ÃÂ][\u00a0-\u00bfŸ–œ„]")
-	spreadsheetDate   = text.NewPattern(`^(19|20)\d\d-[01]\d-[0-3]\d( |$)|^[0-3]?\d[./][0-3]?\d[./](19|20)?\d\d$|^\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(-\d\d)?$`)
-	countLine         = text.NewPattern(`(?i)^\(?\d+ \(?(rows?|users?|accounts?|entries|records?|items?|people|results?|employees|zeilen?|benutzer|einträge)\b|` +
+	spreadsheetDate   = text.NewPattern(`^(19|20)\d\d-[01]\d-[0-3]\d( |$)|^[0-3]?\d[./][0-3]?\d[./](19|20)?\d\d$|` +
+		`^\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(-\d\d)?$`)
+	countLine = text.NewPattern(`(?i)^\(?\d+ \(?(rows?|users?|accounts?|entries|records?|items?|people|` +
+		`results?|employees|zeilen?|benutzer|einträge)\b|` +
 		`^((grand |sub)?total|sum|count|summe|gesamt|gesamtergebnis|anzahl)([ :=]+\d.*|:)?$`)
 	programOutput = text.NewPattern(`(?i):( |$)|^@\{|^(mailto|smtp):|<.*@.*>|^PS [A-Z]:\\|^X'[0-9a-f]+'$`)
 	// layoutMark matches bullets, numbering, Markdown, the lines of a box, and columns between spaces or colons.

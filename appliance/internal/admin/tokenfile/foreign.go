@@ -32,7 +32,8 @@ var errPasskeyExport = errors.New("it has passkeys or security keys (WebAuthn), 
 	"Their owners must enrol again: give a list of them to `strongroom account invite --file`. If it has tokens too, export these as csv or otpauth")
 
 // passkeyField matches a name that only the records of passkeys have, or their type, in YAML, JSON or the header of a table.
-var passkeyField = text.NewPattern(`(?im)\b(rp_?id|aaguid|sign_?count|credential_?public_?key|(webauthn|fido2)_?(credentials|devices))["']? *([:,;\t]|$)|` +
+var passkeyField = text.NewPattern(`(?im)\b(rp_?id|aaguid|sign_?count|credential_?public_?key|` +
+	`(webauthn|fido2)_?(credentials|devices))["']? *([:,;\t]|$)|` +
 	`\bpasskeys["']? *:|type["']? *: *["']?(webauthn|passkey|fido2|u2f|public-key)`)
 
 // ForeignKey is a second factor in another system's export that can't be imported, such as a passkey. Its owner must

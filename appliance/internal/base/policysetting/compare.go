@@ -17,9 +17,9 @@ type Weakening struct {
 }
 
 // WorstFirst orders weakenings by their harm: the grave ones, then the other sure ones, and then the unclear ones.
-func WorstFirst(a, b Weakening) int { return cmp.Compare(a.rank(), b.rank()) }
+func WorstFirst(a, b Weakening) int { return cmp.Compare(a.rankHarm(), b.rankHarm()) }
 
-func (w Weakening) rank() int {
+func (w Weakening) rankHarm() int {
 	switch {
 	case w.IsUnclear:
 		return 2

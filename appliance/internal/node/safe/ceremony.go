@@ -142,8 +142,9 @@ func (s *Safe) Ceremony(
 				s.Say("nothing waits for the safe")
 				return done, errors.Join(refusals, s.signAndReport(ctx, cluster, seen))
 			case spreading && time.Since(busy) > nodeWaitTimeout && time.Now().After(until):
-				unfinished := fmt.Errorf("stopped waiting for %s. If a node is only down, start it. If it is stolen or lost, remove it with `strongroom "+
-					"node remove ID`. Then run this command again. If a stolen node may have got the new version, rotate the key once more",
+				unfinished := fmt.Errorf("stopped waiting for %s. If a node is only down, start it. "+
+					"If it is stolen or lost, remove it with `strongroom node remove ID`. Then run this command again. "+
+					"If a stolen node may have got the new version, rotate the key once more",
 					describeAwaited(task, seen))
 				if len(task.Held) > 0 {
 					s.Say("the safe still has a retired version of the wrapping key. Only another ceremony destroys it")

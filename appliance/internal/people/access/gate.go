@@ -98,7 +98,8 @@ func (g *Gate) Decide(ctx context.Context, list *wire.AccessRules, r Request) (D
 
 func (g *Gate) decideForApplication(ctx context.Context, list *wire.AccessRules, r Request) (Decision, error) {
 	f := r.newFacts()
-	if f.standings = r.Standings; f.standings == nil && g.Directory != nil && r.Person.DN != "" {
+	f.standings = r.Standings
+	if f.standings == nil && g.Directory != nil && r.Person.DN != "" {
 		standings, err := g.Directory.FindStandings(ctx, r.Person, listDecidingGroups(list, f), ListMayBeEmpty(list)...)
 		if err != nil {
 			return Decision{}, err

@@ -112,7 +112,8 @@ func (s Sender) InvitationMail(link Link, to Addressee, expires time.Time) mail.
 // ReminderMail is InvitationMail for somebody who has had one, whose link no longer works.
 func (s Sender) ReminderMail(link Link, to Addressee, expires time.Time) mail.Message {
 	reminder := s.ChooseLanguage(to.Language).Text("mail.reminder.body")
-	m := s.composePersonalMail(to, "mail.reminder.subject", append([]string{reminder}, s.describeInvitation(link, to, expires)...)...)
+	paragraphs := append([]string{reminder}, s.describeInvitation(link, to, expires)...)
+	m := s.composePersonalMail(to, "mail.reminder.subject", paragraphs...)
 	m.Key, m.Bulk = link.Invitation(s.URL), true
 	return m
 }
