@@ -64,16 +64,16 @@ func (c *Client) ReportRefusal(ctx context.Context, account string, r wire.Refus
 // Verify verifies a code, a passkey or another proof. Send exactly one proof, with the id of its sign-in. Let the user
 // in only if the response has a permit. For ten seconds, the same proof gets the same response again, so a double click
 // does no harm. A wrong code counts towards the lockout: after 33 wrong codes of six digits, attempts are locked, first
-// for a minute. With two credentials, or a HOTP token, that is after 16. A name without an account is answered like one
-// with an account, and no proof is right for it. The same wrong code counts once until the next correct one. Passkeys,
-// app passwords, backup codes and trusted browsers can't be guessed: wrong ones don't count, and correct ones work on a
-// locked account. If a tenant has many wrong codes, an attacker may be guessing at many accounts. Then wrong codes are
-// answered after 2 seconds, and so is the first correct one after a wrong one. A code works once in the whole cluster.
-// These proofs can be sent again: an app password, a recovery key, and a signature over the same challenge. So generate
-// a new challenge for each request, and accept no signature over another one. For some minutes after a restore, codes
-// of apps and devices get the outcome too_soon, right or wrong. That doesn't count as a failure. If you began a
-// sign-in, always send its id in `sign_in`. Without it, the code is checked on its own, and a denial by the owner
-// doesn't count. Two proofs have the outcome done instead of accepted, because nobody has checked a password. For
+// for a minute. With two credentials or an HOTP token, the lock begins after 16. A name without an account is answered
+// like one with an account, and no proof is right for it. The same wrong code counts once until the next correct one.
+// Passkeys, app passwords, backup codes and trusted browsers can't be guessed: wrong ones don't count, and correct ones
+// work on a locked account. If a tenant has many wrong codes, an attacker may be guessing at many accounts. Then wrong
+// codes are answered after 2 seconds, and so is the first correct one after a wrong one. A code works once in the whole
+// cluster. These proofs can be sent again: an app password, a recovery key, and a signature over the same challenge. So
+// generate a new challenge for each request, and accept no signature over another one. For some minutes after a
+// restore, codes of apps and devices get the outcome too_soon, right or wrong. That doesn't count as a failure. If you
+// began a sign-in, always send its id in `sign_in`. Without it, the code is checked on its own, and a denial by the
+// owner doesn't count. Two proofs have the outcome done instead of accepted, because nobody has checked a password. For
 // password_and_code, check the password yourself: it has password_length bytes. A sign-in with the purpose
 // password_reset gives a grant. If a passkey finished that sign-in, entry names the log entry of the signature and not
 // that of the grant, so that its receipt has the challenge. A ticket says nothing about the user, and is never

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fsm applies Raft's entries to the state. Raft calls its methods from one goroutine, but for Persist.
+// fsm applies Raft's entries to the state. Raft calls its methods from one goroutine, except for Persist.
 type fsm struct {
 	cfg    *Config
 	root   string // of the states

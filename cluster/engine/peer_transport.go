@@ -14,8 +14,8 @@ import (
 	"strongroom.internal/cluster/internal/peer"
 )
 
-// transport asks again when a connection was closed before an answer came: those that Raft has kept may be to a process
-// that has ended meanwhile. In an election Raft itself asks once.
+// transport retries a request whose pooled connection was closed before an answer came, because the peer may have
+// restarted. Raft doesn't retry votes itself.
 //
 // It also checks what comes: a member that was taken over must not be able to stop the others. See filterRPC.
 type transport struct {

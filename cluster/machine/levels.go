@@ -18,8 +18,9 @@ import (
 //	   Operators can give these up
 //	4  suspensions, backup codes, managed tenants, folded names and passkeys. An unused seed is no factor, and a wrong code
 //	   counts once
-//	5  a suspension, a reset and keys only end earlier proofs for good. Unused seeds expire, and sign-ins of all purposes make
-//	   room for a new one. Unanswered prompts are bounded, and web apps have push and a policy. Officers sign with passkeys,
+//	5  a suspension, a reset and keys-only mode each end earlier proofs permanently. Unused seeds expire, and sign-ins
+//	   of all purposes make room for a new one.
+//	   Unanswered prompts are bounded, and web apps have push and a policy. Officers sign with passkeys,
 //	   also for a temporary pass. The MACs of plain codes are under a key that is derived from the pepper
 //	6  a cluster begins with several nodes that operators have signed for. Modules have labels. Operators approve images.
 //	   See also levelAuditDetails
@@ -47,11 +48,12 @@ import (
 //	   Connectors report their readiness, and a monitor's key reads the status. Safes name their custodians.
 //	   See also account.LevelSafeDefaults, State.UpgradeTime and State.LastRevocation
 //
-// Only a test changes it, to have the program of the last release.
+// Only tests lower it, to simulate the last release.
 var Known uint32 = account.NewestLevel
 
 // Floor is the lowest feature level at which a node serves: that of the last release. Below it, a node only votes,
-// applies commands and raises the level. So code outside this package and package account knows no lower level.
+// applies commands and raises the level. So code outside this package and package account knows no lower level,
+// except to read old backups.
 const Floor = 9
 
 // FloorRelease is the first release that knows Floor. A rolling upgrade starts from it.

@@ -153,9 +153,6 @@ func (n *Node) CatchUp(ctx context.Context, lost []machine.RenewClient) (identit
 // The signature of a session is in the name of its certificate, after the scheme, in base64.
 const sessionScheme = "strongroom-session"
 
-// MaxSession is how long an operator's session lasts at most.
-const MaxSession = 12 * time.Hour
-
 // SessionText is what an operator signs to ask questions over connections with a key that was made for that. It changes
 // nothing: acts have signatures of their own.
 func SessionText(key [sha256.Size]byte, until time.Time) string {

@@ -21,7 +21,7 @@ import (
 )
 
 // The leader posts what is pending, by the Standard Webhooks specification: at least once, and in order for each account.
-// Only a notice that the receiver refuses comes later than those after it: else one refused text would silence an account.
+// Only a rejected notice is retried after later ones. Otherwise, one rejected SMS would block the account's notices.
 // A committed command says which were taken. If a leader dies before that, the next one posts them again under the same
 // webhook-id.
 
@@ -30,7 +30,7 @@ const (
 	// A backlog can take long to read. So the leader rests ten times as long before it reads it again. The other nodes rest for
 	// followerRest: otherwise each notice would have them look whether they lead.
 	followerRest = 50 * time.Millisecond
-	// maxNoticesPerDelivery bounds how many notices of one account are posted before it is said that they were taken.
+	// maxNoticesPerDelivery bounds how many notices of one account are posted before their delivery is committed.
 	maxNoticesPerDelivery = 32
 	// prepareTimeout bounds the module's part in one notice, with the wait for a busy TPM.
 	prepareTimeout = time.Minute
@@ -294,7 +294,7 @@ func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice
 		return err
 	}
 	if !found {
-		return nil // it was removed, and all that waited for it
+		return nil // the webhook was removed, together with its pending notices
 	}
 	if notice.Kind.IsSignInProgress() && n.delivery.skips.isInForce(q.webhook(), w, time.Now()) {
 		return nil

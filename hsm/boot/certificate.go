@@ -140,20 +140,6 @@ func splitCertificateFile(file []byte) (all [][]byte) {
 	return all
 }
 
-// UseCertificate adds the endorsement certificate in a file to the attestation, and checks that the TPM has its key.
-// That can take two minutes.
-func (p *Proof) UseCertificate(t transport.TPM, file []byte) error {
-	next := *p
-	if err := next.SetCertificate(file); err != nil {
-		return err
-	}
-	if err := next.withCertifiedKey(t, func(*primaryKey) error { return nil }); err != nil {
-		return err
-	}
-	*p = next
-	return nil
-}
-
 // SetCertificate gives a proof the certificate in a file (PEM or DER), for a TPM whose maker serves it on the web.
 // Intermediate certificates may follow it.
 func (p *Proof) SetCertificate(file []byte) error {

@@ -73,16 +73,23 @@ func TestACertificateComesFromAFile(t *testing.T) {
 	if why := p.Omitted(m); p.Certificate != nil || why == nil {
 		t.Fatalf("a TPM without a certificate: %v", why)
 	}
+	use := func(file []byte) error {
+		if err := p.SetCertificate(file); err != nil {
+			return err
+		}
+		return p.TryUnlock(m, nil)
+	}
+
 	_, _, another := madeAs(t, swtpm.OnlyECC)
 	for want, file := range map[string][]byte{
 		"has none": []byte("{}"), "another TPM": another, "over the limit of 6144": slices.Concat(own, slices.Repeat(maker, 20)),
 	} {
-		if err := p.UseCertificate(m, file); err == nil || !strings.Contains(err.Error(), want) || p.Certificate != nil {
+		if err := use(file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
 	der, _ := pem.Decode(own)
-	check(t, p.UseCertificate(m, der.Bytes))
+	check(t, use(der.Bytes))
 	if _, err := p.Maker(maker); err != nil {
 		t.Error(err)
 	}

@@ -20,7 +20,6 @@ import (
 
 // PKCS#11 v3.0's EdDSA on Curve25519, which SoftHSM has under v2.40 too.
 const (
-	ckkECEdwards           = 0x40
 	ckmECEdwardsKeyPairGen = 0x1055
 	ckmEdDSA               = 0x1057
 )

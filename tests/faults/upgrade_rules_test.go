@@ -48,7 +48,7 @@ func TestInteropUpgradeExemptsTheClientsThatSkippedARule(t *testing.T) {
 	expectIn("after the upgrade", true)
 
 	status := rig.Shell(t, "", fmt.Sprintf("%q cluster status --client-config %q 2>&1 || true", rig.Binary(t), operator))
-	if !strings.Contains(status, x.Name+": bastion, web. Such a client skips nobody") {
+	if !strings.Contains(status, x.Name+": bastion, web. PAM, privacyIDEA and LemonLDAP::NG skip nobody") {
 		t.Errorf("the status doesn't name the exempt clients:\n%s", status)
 	}
 

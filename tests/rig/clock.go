@@ -79,7 +79,7 @@ func ClockEnv() (env []string) {
 }
 
 // AdvanceClock steps the wall clock of a test under RunAt, and of all programs that it has started, by whole seconds.
-// No timer fires because of it. A running node follows a large step only after cluster.ConfirmClock.
+// No timer fires because of it. A running node follows a large step only after engine.ConfirmClock.
 func AdvanceClock(t testing.TB, by time.Duration) {
 	t.Helper()
 	(&ShiftedClock{t: t, advanceFile: os.Getenv(advanceVariable)}).Advance(by)

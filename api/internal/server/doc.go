@@ -12,7 +12,7 @@
 //	http_request.go   checks the body or query against the schema of its type, and writes the answer
 //	commands.go       commits the command that the row's function makes, and turns its result into an answer
 //	attempts.go       does that for a proof, through internal/attempt, which has the order of the checks
-//	http_chip.go      says how it waits for a TPM; internal/patience has the time limits
+//	http_chip.go      says how it waits for a TPM; api/patience has the time limits
 //	http_problem.go   turns an error into a problem, through one table; http_missing.go explains not-found
 //
 // # Operations
@@ -24,7 +24,8 @@
 //	accounts*.go       accounts: protection, passwords, recoveries, suspension, two-step verification, management
 //	credentials*.go    one file for each kind of credential
 //	notices.go         the stream of notices, and the bodies of webhooks and text messages
-//	tenants.go         policies and webhooks
+//	sessions.go        the sessions of users at a portal
+//	tenants*.go        policies and webhooks
 //	log*.go            the key-usage log: search, proofs, tiles, retention, and the public listener
 //	cluster*.go        status, nodes, clients, wrapping keys, backups, proposals and readiness; internal/health finds the troubles
 //
@@ -32,7 +33,7 @@
 //
 //	api.go           the type API and its configuration
 //	compat.go        what only the data of an earlier release needs, or the clients of the last one
-//	http_limits.go   every bound, and the checks of names and ids
+//	http_limits.go   bounds on requests, and the checks of names and ids
 //	http_quota.go    which quota of internal/limit a request uses
 //	http_stream.go   server-sent events
 //	http_metrics.go  Prometheus metrics

@@ -19,8 +19,8 @@ Send exactly one proof, with the id of its sign-in. Let the user in only if the 
 the same proof gets the same response again, so a double click does no harm.
 
 A wrong code counts towards the lockout: after 33
-wrong codes of six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A name without
-an account is answered like one with an account, and no proof is right for it.
+wrong codes of six digits, attempts are locked, first for a minute. With two credentials or an HOTP token, the lock
+begins after 16. A name without an account is answered like one with an account, and no proof is right for it.
 
 The same wrong code counts once until the next correct one. Passkeys, app passwords, backup codes and trusted browsers
 can't be guessed: wrong ones don't count, and correct ones work on a locked account.

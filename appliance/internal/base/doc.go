@@ -10,6 +10,8 @@
 //	ratelimit    token buckets
 //	platform     system calls that differ between operating systems
 //	keylist      describes a cluster's kinds of keys
+//	logqueue     keeps a blocked journal from blocking a service
+//	redact       takes secrets and account names out of a support bundle
 //	release      the version
 //
 //	policysetting  describes each setting of a tenant's policy

@@ -14,7 +14,7 @@
 //	sms.go          text messages and calls                 ./sms
 //
 // The package ./pam checks a code for the PAM module. It is no service, and reads the configuration of a client.
-// pam.go describes it for checks and explanations.
+// pam.go describes it for checks and explanations, and ./pamcheck judges a machine's PAM services.
 //
 // These tables of a configuration have a file of their own:
 //

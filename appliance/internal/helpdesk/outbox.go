@@ -18,7 +18,7 @@ import (
 type outbox struct {
 	instance string // tells this desk from others, and stays the same after a restart
 	wakeUps  chan struct{}
-	// finished has what needs no other try, with the time from which it can be forgotten. Only SendMail uses it.
+	// finished maps each completed task to the time when its record expires. Only SendMail uses it.
 	finished map[string]time.Time
 }
 

@@ -5,6 +5,7 @@
 //	credential  says whether a credential works
 //	guard       protects pages: cookies, origins and rate limits
 //	web         the styles, scripts, headers and CSRF tokens that all pages have
+//	brand       the company's logo and accent colour
 //	texts       all that people read, in each language
 //	naming      the name by which people know a credential
 //	letters     links to the portal, and the mails that carry them

@@ -127,8 +127,8 @@ func tarPadding(size int64) int64 { return -size & (tarBlock - 1) }
 // tarReader reads an archive. A file that is not the next one is not there.
 type tarReader struct {
 	from   *bufio.Reader
-	header []byte // of the next file, if it was read; empty: the archive's end was
-	failed error  // once it has, nothing is read any more
+	header []byte // of the next file, if it was read; empty at the end of the archive
+	failed error  // the first error; nothing is read after it
 }
 
 func newTarReader(r io.Reader) *tarReader { return &tarReader{from: bufio.NewReaderSize(r, 1<<20)} }
@@ -142,7 +142,7 @@ func (a *tarReader) startRead(tree, path string, limit int) func() ([]byte, erro
 	return func() ([]byte, error) { return b, err }
 }
 
-// peekHeader reads the next header; nil at the end of the archive.
+// peekHeader reads the next header. It is empty at the end of the archive.
 func (a *tarReader) peekHeader() ([]byte, error) {
 	if a.header == nil {
 		a.header = make([]byte, tarBlock)

@@ -21,12 +21,12 @@ func joinClientNames(names []string) string {
 
 // DescribeExemption says which clients skip which rules, and how to end that.
 func DescribeExemption(e wire.RuleExemption) string {
-	skipped := "all of them, if it is your own front-end or the agent"
+	skipped := "Your own front-end and the agent skip all rules"
 	if len(e.GeneralRules) > 0 {
-		skipped = strings.Join(e.GeneralRules, ", ") + ", if it is PAM, privacyIDEA or LemonLDAP::NG, and " + skipped
+		skipped = "PAM, privacyIDEA and LemonLDAP::NG skip " + strings.Join(e.GeneralRules, ", ") + ". " + skipped
 	}
 
-	return fmt.Sprintf("these clients are exempt from the access rules of %s: %s. Such a client skips %s. "+
+	return fmt.Sprintf("these clients are exempt from the access rules of %s: %s. %s. "+
 		"To end that for a connector, fix what its check warns of, and then remove it from rule_exemptions in the policy",
 		e.Tenant, joinClientNames(e.Clients), skipped)
 }

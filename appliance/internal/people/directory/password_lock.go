@@ -22,7 +22,8 @@ var errHiddenLock = errors.New("the directory hides " + lockAttribute + ", so a 
 
 var errNoAccess = errors.New("bind_dn may not compare the attribute")
 
-// hasTimeAttribute compares, because a search leaves out a hidden attribute just as an absent one.
+// hasTimeAttribute reports whether an entry has the attribute. It uses LDAP's Compare, because a search can't tell a
+// hidden attribute from a missing one.
 func hasTimeAttribute(conn *ldap.Conn, dn, attribute string) (bool, error) {
 	switch _, err := conn.Compare(dn, attribute, "19700101000000Z"); {
 	case err == nil:

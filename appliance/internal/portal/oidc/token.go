@@ -72,7 +72,7 @@ type TokenDraft struct {
 	hasLogout bool // its client takes back-channel logouts
 }
 
-// DraftToken chooses the key and the claims of a grant's token. profile has more claims, from DescribePerson.
+// DraftToken chooses the key and the claims of a grant's token. profile has the user's other claims.
 func (p *Provider) DraftToken(g Grant, profile map[string]any, now time.Time) (*TokenDraft, error) {
 	key, err := p.findKeyOfClient(g.Client, now)
 	if err != nil {
