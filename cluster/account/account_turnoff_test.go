@@ -100,3 +100,18 @@ func TestTurnOffOpensNoTenantThatRequiresASecondFactor(t *testing.T) {
 	w.waitAndApply(w.turnOff(TurnOff{WithoutOwner: true}))
 	w.wantVerdict(RefusedUntilEnrolled, Mark{})
 }
+
+func TestEndOfTwoStepForgetsADeviceThatWasLostBefore(t *testing.T) {
+	w := newNewcomer(t)
+	w.policy.AllowTwoStepImport = true
+	w.want(Done, w.device("phone"))
+	w.want(Done, w.lose("phone", false))
+	w.now = w.state.Removable + RemovalOpen
+
+	w.want(Done, w.enrolSteps(true, stepPhone("home", "+14155550121")))
+	w.want(Done, w.sendStep(""))
+	w.want(Accepted, w.verifyStep(true))
+	w.want(Done, w.endSteps())
+
+	w.wantVerdict(PasswordIsEnough, Mark{})
+}

@@ -37,9 +37,13 @@ func (x *deed) firstFactor() bool {
 
 // hadFactorThen says that the account has had a factor after the deed. Only the end of two-step verification undoes that.
 func (x *deed) hadFactorThen() bool {
+	_, after := x.factorsThen()
+	return after || (x.book.hadFactor && !x.endsLastFactorOnPurpose())
+}
+
+func (x *deed) endsLastFactorOnPurpose() bool {
 	before, after := x.factorsThen()
-	isTurnedOff := x.c.EndTwoStep != nil && before && !after
-	return after || (x.book.hadFactor && !isTurnedOff)
+	return x.c.EndTwoStep != nil && before && !after
 }
 
 // forgetsFactor says what is wrong with the verdict for a user who has only the password.
@@ -108,7 +112,7 @@ func (x *deed) removableThen() Time {
 		waits = 7 * day
 	}
 	switch {
-	case x.bindsAnew():
+	case x.bindsAnew(), x.endsLastFactorOnPurpose() && x.at >= ready:
 		return 0
 	case (vetoed || c.VerifyBackupCode != nil && x.accepted()) && !after:
 		return x.at + waits // it stays closed
