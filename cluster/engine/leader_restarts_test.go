@@ -34,6 +34,26 @@ func (c *slowCluster) findLeader() int {
 	return -1
 }
 
+func TestSlowNodeHandsOverAgainAfterARestartBetweenTwoPings(t *testing.T) {
+	inSlowCluster(t, 3, func(t *testing.T, c *slowCluster) {
+		slow := c.leader()
+		c.parts[slow].setModule(400*time.Millisecond, time.Second)
+		c.signInFor(t, handoverTime)
+
+		for range 12 { // the slow node wins only some elections
+			victim := c.leader()
+			c.crash(victim)
+			c.start(victim)
+
+			<-time.After(leaderLimit)
+			if leader := c.findLeader(); leader < 0 || leader == slow {
+				t.Fatalf("node %d is slow, and %d leads", slow, leader)
+			}
+			c.signInFor(t, 5*time.Second)
+		}
+	})
+}
+
 func TestHealthyMajorityHasAHealthyLeaderBesideASlowPart(t *testing.T) {
 	slowParts := []func(*nodeParts){
 		func(p *nodeParts) { p.setModule(400*time.Millisecond, time.Second) },

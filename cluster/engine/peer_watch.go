@@ -70,6 +70,7 @@ type pong struct {
 	History    *historyAnswer    `cbor:"19,keyasint,omitempty"` // only if the ping has a historyMark
 	Fitness    *Fitness          `cbor:"20,keyasint,omitempty"`
 	Reaches    []string          `cbor:"21,keyasint,omitempty"` // see listSteadyMembers
+	Started    int64             `cbor:"22,keyasint,omitempty"` // peerWatch.started
 }
 
 // handlePing answers a ping. Its payload has, in CBOR, the ids of members that the other node doesn't know, or the address of that
@@ -100,6 +101,7 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 		Leaving: r.leaving.Load(), Unready: !r.isReady(), Misses: r.findAbsentVoter(sender),
 		Step: r.wallClockLead(), Vouches: r.clock.isRecentlyConfirmed(), LogTime: r.fsm.time.Load(),
 		History: r.answerHistoryMark(payload), Fitness: r.measureFitness(), Reaches: r.watch.listSteadyMembers(),
+		Started: r.watch.started,
 	})
 }
 
@@ -136,10 +138,12 @@ func (w *peerWatch) ownExchangeMessage() []byte {
 
 // peerWatch is what a node knows of its peers.
 type peerWatch struct {
+	started int64 // in Unix nanoseconds. It shows the others a restart that has missed none of their pings
+
 	mu       sync.Mutex // guards what follows
 	reports  map[string]peerReport
 	absent   map[string]absence
-	present  map[string]time.Time // since when a member has answered each ping
+	present  map[string]time.Time // since when a member has answered each ping, without a restart
 	newcomer string               // the node that this leader is adding, and must reach before it is a member
 
 	ownMessage []byte            // to the others
@@ -174,6 +178,7 @@ type peerReport struct {
 	isReady bool     // see Config.Ready
 	fitness *Fitness // nil if its answer had none
 	reaches []string // see listSteadyMembers
+	started int64    // see peerWatch
 }
 
 // findCurrentReport returns a member's last report, and whether it has answered the last ping. The caller holds mu.
@@ -187,6 +192,7 @@ func (w *peerWatch) init(keys map[string][]byte) {
 	w.reports, w.absent, w.keys = map[string]peerReport{}, map[string]absence{}, map[string][]byte{}
 	w.rolledBack, w.present = map[string]bool{}, map[string]time.Time{}
 	maps.Copy(w.keys, keys)
+	w.started = time.Now().UnixNano()
 }
 
 // isPeerAllowed tells whether a node may talk with this one. A node that waits to be added talks with those that it knows from
@@ -340,13 +346,17 @@ func (r *Raft) pingMember(m Member) {
 
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
+	if p.Started != r.watch.reports[m.ID].started {
+		r.watch.present[m.ID] = time.Now()
+	}
+
 	// Of all offsets that fit, take the one nearest to the last one. Otherwise a slow answer would look like a wrong clock.
 	offset = min(max(r.watch.reports[m.ID].offset, offset-took/2), offset+took/2)
 	r.watch.reports[m.ID] = peerReport{
 		at: time.Now(), offset: offset, step: p.Step, clockConfirmed: p.Vouches, logTime: p.LogTime,
 		applied: p.Applied, wantsPadding: p.WantsPad,
 		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, message: p.Said, level: p.Level, addresses: p.Members,
-		isReady: !p.Unready, fitness: p.Fitness, reaches: reaches,
+		isReady: !p.Unready, fitness: p.Fitness, reaches: reaches, started: p.Started,
 		link: r.watch.reports[m.ID].link.add(took, max(slowLatency, r.cfg.Heartbeat/4)),
 	}
 }
