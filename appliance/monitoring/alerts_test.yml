@@ -372,3 +372,29 @@ tests:
             exp_annotations:
               summary: The node's TPM is overloaded, and refuses requests. Most come from verifier/vpn.
               runbook: Run `strongroom cluster status`, which names the client and its source. See "A TPM is overloaded" in troubleshooting.md.
+  - name: connectors fail, a seal is at risk, and leavers wait; a node that isn't ready says nothing of connectors
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="service-down"}', values: '0x10 1x20'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="connector-fails"}', values: '0x10 1x20'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="seal-at-risk"}', values: '0x10 1x20'}
+      - {series: 'strongroom_directory_troubles{job="c", instance="c1", kind="unconfirmed-leavers"}', values: '0x10 3x20'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n2", cause="service-down"}', values: '1x30'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n2", cause="connector-fails"}', values: '1x30'}
+      - {series: 'strongroom_ready{job="strongroom", instance="n2", check="quorum"}', values: '0x30'}
+    promql_expr_test:
+      - expr: &four count by (alertname) (ALERTS{alertstate="firing", alertname=~"Strongroom(Service|ConnectorFails|Seal|LeaversU).*"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: *four
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{alertname="StrongroomServiceDown"}', value: 1}
+          - {labels: '{alertname="StrongroomLeaversUnconfirmed"}', value: 1}
+      - expr: *four
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{alertname="StrongroomServiceDown"}', value: 1}
+          - {labels: '{alertname="StrongroomLeaversUnconfirmed"}', value: 1}
+          - {labels: '{alertname="StrongroomConnectorFails"}', value: 1}
+          - {labels: '{alertname="StrongroomSealAtRisk"}', value: 1}

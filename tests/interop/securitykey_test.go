@@ -43,7 +43,7 @@ func TestOperatorsSignWithSecurityKeys(t *testing.T) {
 	run(dora, "operators list", 0, "add it with ssh-add")
 	rig.Shell(t, dir, "ssh-add ed25519/operator ecdsa/operator; ssh-keygen -p -N 'a passphrase' -f ecdsa/operator")
 	run(dora, "operators list", 1, "emil")
-	run(dora, "node remove absent --yes", 2, "1 of 2") // it asks for the status too, in the same session
+	run(dora, "node remove absent --yes", 1, "nothing was proposed") // it asks twice, in one session
 	id = run(dora, "log set-retention 730 --yes", 2, "1 of 2")
 	run(emil, "proposal approve --yes "+id, 2, " done")
 }

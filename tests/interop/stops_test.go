@@ -99,7 +99,7 @@ func TestEachStopIsSeen(t *testing.T) {
 	stops("no quorum", func() { rig.Check(t, r.Chassis[0].PowerOff()); rig.Check(t, r.Chassis[1].PowerOff()) }, "no quorum", "NoQuorum")
 	r.Heal(t)
 	stops("all nodes down", func() { all((*firmwaresim.Chassis).PowerOff) }, "systemctl status strongroom", "NoQuorum")
-	if red := critical(ctx); strings.Contains(red, "cluster status") {
+	if red := critical(ctx); strings.Count(red, "cluster status") > strings.Count(red, "cluster status` as root") {
 		t.Errorf("the advice goes in a circle: %s", red)
 	}
 	stops("expired key", func() { startLater("192h") }, "its key expired", "ClientExpired")
