@@ -32,7 +32,7 @@ func RunAt(t *testing.T, date string, test func()) {
 	Check(t, err)
 
 	if os.Getenv(shiftedTestVariable) == t.Name() {
-		if time.Since(start).Abs() > Patience {
+		if time.Since(start).Abs() > time.Hour { // the package may have set up its servers first
 			t.Fatalf("the clock says %s, want %s. The test has to be linked with glibc", time.Now().UTC(), date)
 		}
 		test()
