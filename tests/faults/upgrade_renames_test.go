@@ -24,15 +24,19 @@ enrol_with_password = true
 
 // The connectors of the last release need not-found for a newcomer and for a new login, and they hash a sign-in's id.
 func TestInteropConnectorsOfTheLastReleaseEnrolAndFollowARename(t *testing.T) {
-	earlier := filepath.Join(t.TempDir(), oldProgram)
-	buildLastRelease(t, earlier)
+	m := openEarlierRack(t, buildLastRelease)
+	earlier := filepath.Join(m.programs, oldProgram)
 
 	address := rig.FreeAddress(t)
 	site := "http://" + strings.Replace(address, "127.0.0.1", deskRPID, 1)
-	x := rig.Power(t).Tenant(t, func(p *wire.Policy) {
-		p.SecondFactor, p.OpenEnrolment = "required", false
+	x := m.r.Tenant(t, func(p *wire.Policy) {
+		p.OpenEnrolment = false
 		p.PasskeyRPID, p.PasskeyOrigins = deskRPID, []string{site}
 	})
+	syncKey := issueDeskKey(x, "enroller")
+
+	m.upgradeNodes(t)
+	x.Policy(func(p *wire.Policy) { p.SecondFactor = "required" })
 	old := connectors{x, rig.StartCompany(t, "ann"), earlier}
 	old.startConnector("portal", x.Frontend, fmt.Sprintf(passkeyPortalSettings, address, site, old.directory.Table()))
 
@@ -46,7 +50,7 @@ func TestInteropConnectorsOfTheLastReleaseEnrolAndFollowARename(t *testing.T) {
 	b.expectText("Your passkey is added")
 
 	old.directory.Rename("ann", "anna")
-	config := x.Rack.ClientConfig(t, issueDeskKey(x, "enroller"), old.directory.Table())
+	config := x.Rack.ClientConfig(t, syncKey, old.directory.Table())
 	rig.Shell(t, "", earlier+" connect directory run --config "+config)
 	account, err := x.At(0).GetAccount(t.Context(), "ann")
 	rig.Check(t, err)

@@ -40,11 +40,7 @@ func TestInteropUpgradeExemptsTheClientsThatSkippedARule(t *testing.T) {
 	}
 	expectIn("before the upgrade", true)
 
-	for _, c := range m.r.Chassis {
-		m.follow(t, "block:upgrade-node", c)
-		rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
-	}
-	m.awaitNewLevel(t)
+	m.upgradeNodes(t)
 	expectIn("after the upgrade", true)
 
 	status := rig.Shell(t, "", fmt.Sprintf("%q cluster status --client-config %q 2>&1 || true", rig.Binary(t), operator))
@@ -57,4 +53,14 @@ func TestInteropUpgradeExemptsTheClientsThatSkippedARule(t *testing.T) {
 
 	setPolicy(rig.Binary(t), "rule_exemptions=web")
 	expectIn("without the exemption of PAM", false)
+}
+
+// upgradeNodes takes the cluster to the new level, as the manual says.
+func (m *manual) upgradeNodes(t *testing.T) {
+	t.Helper()
+	for _, c := range m.r.Chassis {
+		m.follow(t, "block:upgrade-node", c)
+		rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
+	}
+	m.awaitNewLevel(t)
 }
