@@ -136,13 +136,15 @@ func (l *life) findOverdueBundle() error {
 
 // fillBundle has a mail program sign in so often that a bundle gets full.
 func (l *life) fillBundle() {
-	w := l.pickWorkerWithAppPassword()
-	row := admission("app_password", w.appPasswordID)
+	w := l.pickWorker()
+	l.ensureAppPassword(w, &w.mailPassword, "Mail")
+	row := admission("app_password", w.mailPassword.id)
 	row.Person, row.Application, row.Country = w.login, "mail", "not recorded"
 
 	ctx := client.WithService(l.T.Context(), row.Application)
+	proof := wire.Verification{AppPassword: wire.NewSecret(w.mailPassword.secret)}
 	for range bundleSize {
-		answer, err := l.Frontend.Verify(ctx, w.login, wire.Verification{AppPassword: wire.NewSecret(w.appPassword)})
+		answer, err := l.Frontend.Verify(ctx, w.login, proof)
 		if err != nil || answer.Outcome != wire.Accepted {
 			l.T.Fatalf("an app password is answered with %+v, %v", answer, err)
 		}

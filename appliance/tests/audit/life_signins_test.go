@@ -22,7 +22,7 @@ type worker struct {
 	passkey                    *passkeytest.Key
 	passkeyID                  string
 	number, phoneID            string
-	appPassword, appPasswordID string
+	wifiPassword, mailPassword appPassword // each opens only the service of its first use
 	device                     *site.TrustedDevice
 }
 
@@ -84,18 +84,20 @@ func (l *life) usePass() {
 	l.typeAnywhere(w.login, codes[0], admission("pass", l.FindNewestCredential(w.login, wire.KindTemporaryPass)))
 }
 
-func (l *life) pickWorkerWithAppPassword() *worker {
-	w := l.pickWorker()
-	if w.appPassword == "" {
-		shown := l.signIn(w, myAccountDoor).ChangeAccount(site.Fields{"do": "add-app-password", "name": "Wi-Fi"})
-		w.appPassword, w.appPasswordID = shown.ReadAppPassword(), l.FindNewestCredential(w.login, wire.KindAppPassword)
+type appPassword struct{ secret, id string }
+
+// ensureAppPassword fills one of a worker's app passwords, if that is still empty.
+func (l *life) ensureAppPassword(w *worker, p *appPassword, name string) {
+	if p.secret == "" {
+		shown := l.signIn(w, myAccountDoor).ChangeAccount(site.Fields{"do": "add-app-password", "name": name})
+		*p = appPassword{shown.ReadAppPassword(), l.FindNewestCredential(w.login, wire.KindAppPassword)}
 	}
-	return w
 }
 
 func (l *life) useAppPassword() {
-	w := l.pickWorkerWithAppPassword()
-	l.typeAtWiFi(w.login, w.appPassword, admission("app_password", w.appPasswordID))
+	w := l.pickWorker()
+	l.ensureAppPassword(w, &w.wifiPassword, "Wi-Fi")
+	l.typeAtWiFi(w.login, w.wifiPassword.secret, admission("app_password", w.wifiPassword.id))
 }
 
 func (l *life) useTrustedBrowser() {
