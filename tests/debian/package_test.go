@@ -47,8 +47,9 @@ const traces = `cat /etc/passwd /etc/group; cat /proc/[0-9]*/comm 2>/dev/null | 
 func buildEarlierPackage(t *testing.T, commit string) string {
 	t.Helper()
 	name := "/" + commit + ".deb"
-	once(t, packages(t)+name, `tests/checkout `+commit+` $work/earlier; ln -s "$PWD/bin" $work/earlier/bin
-		$work/earlier/appliance/package/build $work/earlier/built; cp $work/earlier/built/*.deb $path`)
+	once(t, packages(t)+name, `source=$work/`+commit+`
+		tests/checkout `+commit+` $source; ln -s "$PWD/bin" $source/bin
+		$source/appliance/package/build $source/built; cp $source/built/*.deb $path`)
 	return "/mnt" + name
 }
 
