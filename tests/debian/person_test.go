@@ -24,7 +24,7 @@ type person struct {
 const (
 	aptPrompt    = "Do you want to continue?"
 	repeatPrompt = "The same again"
-	unlockPrompt = "Passphrase of "
+	unlockPrompt = "Passphrase of /" // and the path of an operator's key
 )
 
 // eraseScreen ends the sequence with which a command erases the terminal.
