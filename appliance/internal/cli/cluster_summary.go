@@ -117,7 +117,9 @@ func (s *clusterStatus) listUncheckedConnectors() []string {
 func (s *clusterStatus) listTheftNotes() []string {
 	var names []string
 	for _, n := range s.Nodes {
-		hasTPM := slices.ContainsFunc(n.ownView.Nodes, func(m wire.Node) bool { return m.ID == n.ID && m.Module == config.TPM })
+		hasTPM := slices.ContainsFunc(n.ownView.Nodes, func(m wire.Node) bool {
+			return m.ID == n.ID && strings.HasPrefix(m.Module, config.TPM+" ") // the maker and the model follow
+		})
 		if hasTPM && n.Image == "" {
 			names = append(names, n.ID)
 		}
