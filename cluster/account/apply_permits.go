@@ -14,9 +14,7 @@ func (d *Decision) updateStanding(prev *State, cmd *Command) {
 	case isDone && isTwoStepEnded:
 		next.forgetFactors()
 		next.endFinishedProofs("") // otherwise, permits from before the first factor would count again
-		if next.Time >= next.Removable {
-			next.Removable = 0 // otherwise, remembersFactor would count a device that was lost long ago
-		}
+		next.Removable = 0         // otherwise, remembersFactor would count a device that was lost before
 	case prev.hasFactorOrRemovalWait(next.Time) || prev.remembersFactor() || next.hasFactor():
 		next.Standing.HadFactor = true
 	}

@@ -112,7 +112,7 @@ func (x *deed) removableThen() Time {
 		waits = 7 * day
 	}
 	switch {
-	case x.bindsAnew(), x.endsLastFactorOnPurpose() && x.at >= ready:
+	case x.bindsAnew(), x.endsLastFactorOnPurpose():
 		return 0
 	case (vetoed || c.VerifyBackupCode != nil && x.accepted()) && !after:
 		return x.at + waits // it stays closed
