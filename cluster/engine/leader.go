@@ -215,32 +215,77 @@ func (r *Raft) isLeaderless() bool {
 
 var errHasLeader = fmt.Errorf("%w: this node hasn't lost its leader, so it takes no part in an election", ErrNoEffect)
 
+// handleLeaderlessQuery answers with the last position in the log. A candidate adds one byte.
 func (r *Raft) handleLeaderlessQuery() ([]byte, error) {
-	if !r.isLeaderless() {
+	isCandidate := r.participates.Load() && r.raft.State() == raft.Candidate
+	if !isCandidate && !r.isLeaderless() {
 		return nil, errHasLeader
 	}
+
 	var last raft.Log
 	if err := r.log.GetLog(r.raft.LastIndex(), &last); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return nil, err
 	}
-	return position{last.Index, last.Term}.encode(), nil
+
+	answer := position{last.Index, last.Term}.encode()
+	if isCandidate {
+		answer = append(answer, 1)
+	}
+	return answer, nil
 }
 
 // nominee is a voter without a leader.
 type nominee struct {
 	Member
-	last position // in its log
+	last        position // in its log
+	isCandidate bool
+}
+
+// compareLogs is positive if n has the longer log.
+func (n nominee) compareLogs(other nominee) int {
+	return cmp.Or(cmp.Compare(n.last.term, other.last.term), cmp.Compare(n.last.index, other.last.index))
 }
 
 // nominateCandidate has the voter with the longest log stand for election, if most voters have no leader. Only the second one in
 // line does so. It says whether it did.
 func (r *Raft) nominateCandidate(trans raft.Transport) bool {
+	now := r.leadership.Load()
+	answers, voters := r.askVotersForLeader(now)
+	line := slices.DeleteFunc(slices.Clone(answers), func(n nominee) bool { return n.isCandidate })
+	if 2*len(line) <= voters || len(line) < 2 {
+		return false
+	}
+	if now.leader != "" && !now.useless.Load() { // it has failed, and the node that led before may be needed
+		r.link.Shun("")
+	}
+
+	slow := r.findSlowDisks()
+	slices.SortFunc(line, func(a, b nominee) int {
+		return cmp.Or(b.compareLogs(a), cmp.Compare(slow[a.ID], slow[b.ID]), cmp.Compare(a.ID, b.ID))
+	})
+	first := line[0]
+
+	// A candidate with a longer log refuses the nominee, and needs its vote. Otherwise, both would wait for a slow disk.
+	isBetter := func(n nominee) bool { return n.isCandidate && slow[n.ID] == 0 && n.compareLogs(first) > 0 }
+	if line[1].ID != r.cfg.NodeID || slices.ContainsFunc(answers, isBetter) {
+		return false
+	}
+
+	r.cfg.Logger.Info("the leader is gone: another node stands for election", "node", first.ID)
+	err := r.sendTimeoutNow(trans, first.Member)
+	if err != nil {
+		r.cfg.Logger.Warn("it can't be told", "node", first.ID, "error", err)
+	}
+	return err == nil
+}
+
+// askVotersForLeader returns the voters that have no leader, and the number of all voters.
+func (r *Raft) askVotersForLeader(now *leadership) (leaderless []nominee, voters int) {
 	ctx, cancel := context.WithTimeout(r.life, r.cfg.Heartbeat/10)
 	defer cancel()
-	var mu sync.Mutex // guards line
-	var line []nominee
+
+	var mu sync.Mutex // guards leaderless
 	var asked sync.WaitGroup
-	voters, now := 0, r.leadership.Load()
 	for _, m := range r.knownMembers() {
 		if !m.Voter {
 			continue
@@ -256,35 +301,16 @@ func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 					return r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindLeaderless, nil)
 				}
 			}
-			if at, err := ask(); err == nil && len(at) == 16 {
+			if at, err := ask(); err == nil && len(at) >= 16 {
 				mu.Lock()
 				defer mu.Unlock()
-				line = append(line, nominee{m, position{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}})
+				last := position{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}
+				leaderless = append(leaderless, nominee{Member: m, last: last, isCandidate: len(at) > 16})
 			}
 		})
 	}
 	asked.Wait()
-	if 2*len(line) <= voters || len(line) < 2 {
-		return false
-	}
-	if now.leader != "" && !now.useless.Load() { // it has failed, and the node that led before may be needed
-		r.link.Shun("")
-	}
-	slow := r.findSlowDisks()
-	slices.SortFunc(line, func(a, b nominee) int {
-		return cmp.Or(cmp.Compare(b.last.term, a.last.term), cmp.Compare(b.last.index, a.last.index),
-			cmp.Compare(slow[a.ID], slow[b.ID]), cmp.Compare(a.ID, b.ID))
-	})
-	if line[1].ID != r.cfg.NodeID {
-		return false
-	}
-	first := line[0]
-	r.cfg.Logger.Info("the leader is gone: another node stands for election", "node", first.ID)
-	err := r.sendTimeoutNow(trans, first.Member)
-	if err != nil {
-		r.cfg.Logger.Warn("it can't be told", "node", first.ID, "error", err)
-	}
-	return err == nil
+	return leaderless, voters
 }
 
 // sendTimeoutNow tells a member to stand for election at once.

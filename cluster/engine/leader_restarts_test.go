@@ -54,6 +54,27 @@ func TestSlowNodeHandsOverAgainAfterARestartBetweenTwoPings(t *testing.T) {
 	})
 }
 
+func TestReturningNodeDoesNotStandAgainstACandidateWithALongerLog(t *testing.T) {
+	// After this long, the healthy node is a candidate, and still waits for the vote of the slow one.
+	for away := 3600 * time.Millisecond; away <= 4200*time.Millisecond; away += 100 * time.Millisecond {
+		inSlowCluster(t, 3, func(t *testing.T, c *slowCluster) {
+			const slow = 0
+			c.parts[slow].slowDownDisk(500 * time.Millisecond)
+			c.signInFor(t, handoverTime)
+
+			victim := c.leader()
+			c.shutDown(t, victim)
+			<-time.After(away)
+			c.start(victim)
+
+			<-time.After(3500 * time.Millisecond)
+			if leader := c.findLeader(); leader < 0 || leader == slow {
+				t.Errorf("node %d was away for %v, and now %d leads", victim, away, leader)
+			}
+		})
+	}
+}
+
 func TestHealthyMajorityHasAHealthyLeaderBesideASlowPart(t *testing.T) {
 	slowParts := []func(*nodeParts){
 		func(p *nodeParts) { p.setModule(400*time.Millisecond, time.Second) },

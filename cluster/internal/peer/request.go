@@ -25,7 +25,7 @@ const (
 	KindPing        = 3 // nothing, ids, or an address; answered by the state of the node
 	KindLogFile     = 5 // the name of a file of the key-usage log; answered by its bytes
 	KindSignatures  = 6 // a position; answered by the signatures of the state there
-	KindLeaderless  = 7 // nothing; answered by the last position in Raft's log, if the node misses its leader
+	KindLeaderless  = 7 // nothing; answered by the last position in Raft's log, if the node has no leader
 	KindSignedState = 8 // a uint64 index; the leader then has a state signed that has this entry
 )
 
