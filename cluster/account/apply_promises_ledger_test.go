@@ -199,6 +199,7 @@ func (b *book) note(x *deed) {
 	case c.VerifyPhone != nil && x.accepted():
 		b.phones[c.VerifyPhone.Phone] = s.Phone(c.VerifyPhone.Phone).Number
 	case c.ImportPhones != nil:
+		maps.DeleteFunc(b.phones, func(id, _ string) bool { return x.mergesPhone(id) })
 		for id, number := range x.listImportedPhones() {
 			if s.Phone(id) != nil { // otherwise, the account had the number already
 				b.phones[id] = number

@@ -32,6 +32,9 @@ func (l *proofLedger) observe(before, after *State, c *Command, d *Decision) tra
 	if before != nil && after != nil {
 		x.events = l.riskOf(after).follow(x)
 	}
+	if before != nil && after == nil { // a copy of the command that has created the account would bring its salt back
+		delete(l.risks, string(before.Salt))
+	}
 	return x
 }
 

@@ -5,6 +5,7 @@ package account
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -50,7 +51,7 @@ func (x *deed) undead() string {
 		}
 	}
 	for id := range x.book.phones {
-		if s.Phone(id) == nil && !(x.done() && x.c.EditPhone != nil && x.c.EditPhone.Remove && x.c.EditPhone.Phone == id) {
+		if s.Phone(id) == nil && x.removedPhone() != id && !x.mergesPhone(id) {
 			return "nobody removed phone " + id
 		}
 	}
@@ -281,6 +282,12 @@ func (x *deed) listImportedPhones() map[string]string {
 		}
 	}
 	return numbers
+}
+
+// mergesPhone reports whether a phone gives way to one of two-step verification that has its number, and is converted.
+func (x *deed) mergesPhone(id string) bool {
+	isConversion := x.c.ImportPhones != nil && len(x.c.ImportPhones.Phones) == 0
+	return isConversion && slices.Contains(slices.Collect(maps.Values(x.listImportedPhones())), x.book.phones[id])
 }
 
 func (x *deed) unproved() string {
