@@ -80,7 +80,7 @@ func (s *Safe) AskOfficer() error {
 	}
 	_, err := s.config.Approver(s.pin)
 	if errors.Is(err, config.ErrWrongPassphrase) {
-		return fmt.Errorf("that isn't the passphrase of the safe's approval key in %s", s.besideConfig(""))
+		return fmt.Errorf("that isn't the passphrase of the safe's approval key, %s", s.PrivateApprovalKeyPath())
 	}
 	return err
 }
