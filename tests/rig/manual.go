@@ -239,7 +239,7 @@ func (d *Desk) start(line string) *Terminal {
 			return "", false
 		case question[2] != "":
 			return question[2], true
-		case strings.HasPrefix(question[1], "PIN"):
+		case strings.Contains(question[1], "of the safe"):
 			return strings.TrimSpace(string(pin)), true
 		}
 		return "yes", true
