@@ -50,7 +50,8 @@ func testSealedPIN(t *testing.T, hardware Hardware) {
 		!strings.Contains(err.Error(), want) {
 		t.Errorf("a changed program: %v, want %s", err, want)
 	}
-	if err := errors.Join(c.Update(ctx), c.AwaitReady(ctx)); err != nil {
+	// The node may have ended by itself, and an update leaves such a chassis off.
+	if err := errors.Join(c.Kill(), c.Update(ctx), c.PowerOn(ctx), c.AwaitReady(ctx)); err != nil {
 		t.Errorf("a signed update: %v", err)
 	}
 	if err := errors.Join(c.OpenCase(ctx), c.PowerOn(ctx)); err != nil {
