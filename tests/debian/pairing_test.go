@@ -18,6 +18,9 @@ import (
 const (
 	maxCommands  = 12
 	maxQuestions = 12
+
+	// A safe in software has a state key. Its holder says that nobody else is looking, and types it back.
+	stateKeyQuestions = 2
 )
 
 // safeKind is the answer to "Kind of safe", or tokenSafe.
@@ -242,8 +245,13 @@ func (c *company) checkEffort() {
 	}
 	c.t.Logf("%d commands; Strongroom asked %d questions, of which %d unlock an operator's key; apt asked %d",
 		commands, questions+unlocks, unlocks, ofApt)
-	if c.safe != tokenSafe && (commands > maxCommands || questions+max(unlocks, ofApt) > maxQuestions) {
-		c.t.Errorf("creating a cluster may take %d commands and %d questions", maxCommands, maxQuestions)
+
+	allowed := maxQuestions
+	if c.safe == softwareSafe {
+		allowed += stateKeyQuestions
+	}
+	if c.safe != tokenSafe && (commands > maxCommands || questions+max(unlocks, ofApt) > allowed) {
+		c.t.Errorf("creating a cluster may take %d commands and %d questions", maxCommands, allowed)
 	}
 }
 
