@@ -72,7 +72,7 @@ func sealOnTPMNode(t *testing.T, r release) {
 	m.run(setup("", "127.0.0.1", "1", "", "create", "bank.example", "ann=ann/operator.pub",
 		"/root/safe", "/srv/safe/tpm", "1", "", "passphrase"))
 	const asAnn = " --nodes 127.0.0.1:7300 --credentials ann"
-	m.await("strongroom cluster status" + asAnn + " 2>&1 | grep 'whether a thief of'")
+	m.await("strongroom cluster status" + asAnn + " &>status || test $? = 6; grep 'whether a thief of' status")
 
 	// The operator sees the PIN, and types it back.
 	pin := strings.TrimSpace(m.run("cat /etc/strongroom/pin"))
