@@ -58,7 +58,7 @@ func setUpThreeMachines(t *testing.T, r release) []*machine {
 		first.run("strongroom node admit join.json" + asOperator + "; echo officer-pin | strongroom ceremony --safe safe/safe.toml" + asOperator)
 		m.await("cat said; grep 'is ready' said")
 	}
-	first.await("strongroom cluster status" + asOperator + " | grep -c ' voter ' | grep 2")
+	first.await("strongroom cluster status" + asOperator + " >status || test $? = 6; grep -c ' voter ' status | grep 2")
 	return all
 }
 
