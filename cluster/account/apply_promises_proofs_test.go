@@ -121,6 +121,8 @@ func (x transition) endsAllProofs() bool {
 		return !c.Reset.Unlock
 	case c.SetKeysOnly != nil:
 		return c.SetKeysOnly.On
+	case c.EndTwoStep != nil:
+		return x.before.hasFactor() && !x.after.hasFactor()
 	default:
 		return c.RedeemGrant != nil
 	}
