@@ -76,7 +76,14 @@ func TestTheClusterComesBackFromABackup(t *testing.T) {
 
 	stranded(t, r, r.Chassis[2])
 	for _, c := range r.Chassis[1:] {
+		// An earlier test may have left a retired key in the safe. Until each member has destroyed its copy, a ceremony
+		// waits, also for a node that it has just let in and that is still off.
+		rig.Check(t, r.Ceremony(ctx))
+
 		rig.Check(t, r.Renew(ctx, c))
+		rig.Check(t, r.Join(ctx, c))
+		rig.Check(t, c.PowerOn(ctx))
+		rig.Check(t, c.AwaitReady(ctx))
 	}
 	rig.Check(t, r.Up(ctx))
 	t.Logf("three nodes are ready after %v", time.Since(began).Round(time.Second/10))
