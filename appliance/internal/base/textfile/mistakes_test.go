@@ -69,7 +69,8 @@ func FuzzKeysAndMistakes(f *testing.F) {
 	f.Add("ann " + ssh2Begin + "\r\nComment: a\\\r\nb\r\nAAAAC3NzaC1lZDI1NTE5AAAAIPvkrbVk8B05OZG57ih7f4Fi3TuQM9YkHyOxZRupPthR\r\n")
 	f.Add("\n PuTTY-User-Key-File-\u200b")
 	f.Fuzz(func(t *testing.T, s string) {
-		if converted, err := ConvertSSHKeys(s); err == nil && strings.Contains(converted, "\r") {
+		hasLoneReturn := strings.Count(s, "\r") > strings.Count(s, "\r\n") // it stays, like all text around a key
+		if converted, err := ConvertSSHKeys(s); err == nil && strings.Contains(converted, "\r") && !hasLoneReturn {
 			t.Errorf("%q becomes %q", s, converted)
 		}
 		if SecretInFile([]byte(s)) != "" && SecretInValue(s) == "" {
