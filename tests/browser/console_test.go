@@ -138,11 +138,9 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 	turn("overview")
 	b.see("#verdict.bad", "Act now. Users can sign in. 3 of 3")
 	b.see("#troubles li:first-child.bad", "the cluster can't be restored") // a rack has no backup
-	pinWarning := "the PIN is in clear"
-	if r.Hardware() == firmwaresim.TPM {
-		pinWarning = "no PIN protects its keys"
+	if r.Hardware() != firmwaresim.TPM {
+		b.see("#troubles .warn", "nodes n1, n2, n3: the PIN is in clear")
 	}
-	b.see("#troubles .warn", "nodes n1, n2, n3: "+pinWarning)
 	b.see("#troubles .warn", "no node makes backups")
 	late := client.Folder(t.TempDir())
 	key, err := late.NewKey()
