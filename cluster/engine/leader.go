@@ -265,7 +265,7 @@ func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 	})
 	first := line[0]
 
-	// A candidate with a longer log refuses the nominee, and needs its vote. Otherwise, both would wait for a slow disk.
+	// Leave the election to a candidate with a longer log. It would refuse the nominee, and lose the nominee's vote.
 	isBetter := func(n nominee) bool { return n.isCandidate && slow[n.ID] == 0 && n.compareLogs(first) > 0 }
 	if line[1].ID != r.cfg.NodeID || slices.ContainsFunc(answers, isBetter) {
 		return false
