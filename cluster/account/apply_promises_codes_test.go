@@ -358,7 +358,9 @@ func (x *deed) reopened() string {
 		}
 	}
 
-	cancelsAll := x.endsAllProofs() && x.c.Lose == nil // after a loss, the owner may be signing in with another factor
+	// After a loss, the owner may be signing in with another factor. Without two-step verification, no factor is left
+	// that could finish a sign-in.
+	cancelsAll := x.endsAllProofs() && x.c.Lose == nil && x.c.EndTwoStep == nil
 	if y := x.ended(Cancelled); y != nil && !cancelsAll && (x.c.Cancel == nil || x.c.Cancel.SignIn != y.ID) {
 		return y.ID + " was cancelled by nobody"
 	}
