@@ -81,10 +81,5 @@ func (p *ssoSessions) replaceSSOSession(ctx context.Context, former, next ssoSes
 			return nil
 		}
 	}
-	return p.revokeSSOSession(ctx, former)
-}
-
-// revokeSSOSession ends a session in the cluster, so that no copy of its cookie works.
-func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error {
-	return p.endClusterSession(ctx, s.Account, s.ID)
+	return p.endClusterSession(ctx, former.Account, former.ID)
 }
