@@ -174,7 +174,7 @@ func (s *site) doApproved(line string) { s.do("bob", s.propose(line)+patiently) 
 func (s *site) startOtherNode(id string, port int) string {
 	dir := filepath.Join(s.dir, id)
 	rig.Check(s.t, os.Mkdir(dir, 0o700))
-	rig.Write(s.t, filepath.Join(dir, "pin"), "the PIN of "+id)
+	rig.Write(s.t, filepath.Join(dir, "pin"), "a long enough PIN of "+id)
 	rig.Write(s.t, filepath.Join(dir, "node.toml"), fmt.Sprintf(`node = { id = %q, data_dir = "%s/data" }
 module = { kind = "tpm", approval_key = "%[2]s/approval.pub", pin_file = "%[2]s/pin", path = %q }
 api.listen = "%s:%d"
