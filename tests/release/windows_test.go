@@ -57,7 +57,8 @@ func testWindows(t *testing.T, r *rig.Rack) {
 	l.run("strongroom.exe ceremony", expectation{exit: 2, says: "it opens the safe"})
 
 	// Wine keeps an access control list as a mode, in which it counts the group as the user. The folder is open to all, and the key must not be.
-	l.run("strongroom.exe operators key dora --no-passphrase --credentials dora --client-config dora.toml", expectation{says: "dora has the key"})
+	l.run("strongroom.exe operators key dora --no-passphrase --credentials dora --client-config dora.toml",
+		expectation{says: "dora has a new key"})
 	expectation{says: "---\n"}.check(t, l.home, "stat -c %A dora/operator")
 
 	// Bob has copied his key from Linux, and pairs with the code that Alice gives him.
@@ -69,7 +70,7 @@ func testWindows(t *testing.T, r *rig.Rack) {
 	rig.Shell(t, l.home, "chmod 600 bob/operator")
 	l.run(connect, expectation{})
 	rig.Shell(t, l.home, "test -f .wine/drive_c/users/*/.config/strongroom/client.toml")
-	l.run("strongroom.exe cluster status", expectation{says: r.Chassis[0].ID()})
+	l.run("strongroom.exe cluster status", expectation{exit: 6, says: r.Chassis[0].ID()}) // the rack has no backup
 
 	proposal, err := r.Operator.PutPolicy(t.Context(), "laptops", wire.Policy{AllowImport: true})
 	rig.Check(t, err)
