@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
@@ -77,7 +78,10 @@ func newSite(t *testing.T) *site {
 	s.office = s.newMachine("office", "verifier", "strongroom-pam-renew", files, "connect", "pam", "--accepts", "code", "--account")
 	s.branch = s.newMachine("branch", firmwaresim.Frontend, "strongroom-renew@branch", files, "account", "verify")
 
-	frontend, err := s.rack.Client(s.admit(firmwaresim.Frontend, "branch"))
+	branch := s.admit(firmwaresim.Frontend, "branch")
+	s.limitToAYear(branch, "branch")
+
+	frontend, err := s.rack.Client(branch)
 	rig.Check(t, err)
 	defer frontend.Close()
 	for i := range 16 {
@@ -96,6 +100,19 @@ func (s *site) admit(role, name string) firmwaresim.Credentials {
 	c, err := s.rack.IssueClient(s.t.Context(), role, tenant, name)
 	rig.Check(s.t, err)
 	return c
+}
+
+// limitToAYear gives the admission of a front-end an end date. The other clients have none, which is the default.
+func (s *site) limitToAYear(frontend firmwaresim.Credentials, name string) {
+	key, err := client.Folder(frontend.Dir).PublicKey()
+	rig.Check(s.t, err)
+
+	ctx := s.t.Context()
+	request := wire.ClientRequest{
+		PublicKey: key, Role: firmwaresim.Frontend, Tenant: tenant, Name: name,
+		LifetimeSeconds: int64(365 * day / time.Second),
+	}
+	rig.Check(s.t, s.rack.Approved(ctx)(s.rack.Operator.AdmitClient(ctx, request)))
 }
 
 func (s *site) newMachine(name, role, unit, files string, login ...string) *machine {

@@ -244,14 +244,14 @@ func (y *year) longPause(lasts time.Duration) {
 	y.logf("all nodes were off for %v; NoNodeReady fired, and `strongroom clock` on one node has ended it", lasts)
 }
 
-// extendAdmissions is the one time in a year at which people are needed. They take a week to react.
+// extendAdmissions needs people, because the branch was admitted for only a year. They take a week to react.
 func (y *year) extendAdmissions() {
 	y.t.Helper()
 	const alert, ends = "ClientAdmissionEnds", 365
 	y.expected = []string{alert}
 	y.until(ends - 15)
 	if !slices.Contains(y.firing, alert) {
-		y.t.Fatalf("the admissions end in two weeks, and the alerts are %v", y.firing)
+		y.t.Fatalf("an admission ends in two weeks, and the alerts are %v", y.firing)
 	}
 	y.until(ends - 8)
 	var proposal struct{ ID string }
