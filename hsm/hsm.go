@@ -176,7 +176,7 @@ type Info struct {
 	KeepsTransport bool
 	// Software says that the module computes on the thread that calls it, so that a call has nothing to wait for.
 	Software bool
-	// Warning names a known weakness of a module that is in use all the same, and what to do. Empty: there is none.
+	// Warning names a weakness or fault of a module that is in use all the same, and what to do. Empty: there is none.
 	// Only this field and Leaks change while a module is open.
 	Warning string
 	// Leaks names the ways in which the module lets keys out to whoever has its PIN, with commas between them.

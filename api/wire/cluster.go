@@ -52,7 +52,7 @@ type Cluster struct {
 	Settings *NodeSettings `json:"settings,omitzero"`
 	// Why this node's module can't generate a key for the earlier settings of a day. Absent if it has all keys.
 	DayKeyProblem string `json:"day_key_problem,omitzero"`
-	// A known weakness of this node's module, and what to do. Absent if there is none.
+	// A weakness or fault of this node's module, and what to do. Absent if there is none.
 	ModuleWarning string `json:"module_warning,omitzero"`
 	// The modules that hold the keys.
 	Modules Modules `json:"modules,omitzero"`

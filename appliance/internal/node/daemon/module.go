@@ -75,7 +75,7 @@ func (n *Node) logModuleWarnings(ctx context.Context) {
 			n.log.Info("the warning about the module has ended")
 			logged = ""
 		default:
-			n.log.Warn("the module has a known weakness", "reason", warning)
+			n.log.Warn("a warning about the module", "reason", warning)
 			logged = warning
 		}
 		select {
