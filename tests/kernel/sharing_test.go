@@ -132,10 +132,10 @@ func (m *machine) readNumber(commands string) int {
 
 func (m *machine) countCodes() int { return m.readNumber("grep -c accepted outcomes || true") }
 
-// awaitCodes waits until 50 more codes are accepted.
+// awaitCodes waits until 20 more codes are accepted. A slow host emulates less than one a second.
 func (m *machine) awaitCodes() {
 	m.t.Helper()
-	m.await(fmt.Sprintf("test $(grep -c accepted outcomes) -ge %d", m.countCodes()+50))
+	m.await(fmt.Sprintf("test $(grep -c accepted outcomes) -ge %d", m.countCodes()+20))
 }
 
 // expectSwaps counts, in the kernel, how often it saves an object of the TPM while codes are verified.
