@@ -14,7 +14,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -92,7 +91,7 @@ func TestStatusNamesABlockedServerUntilItIsRemoved(t *testing.T) {
 	awaitStatus(t, r.Chassis[0], `(?s)vpn-1 +radius +ready .*vpn-2 +radius +ready `)
 	before := r.Head(t)
 
-	rig.Check(t, syscall.Kill(blocked.PID(), syscall.SIGSTOP))
+	blocked.Pause()
 	defer blocked.Kill()
 	awaitStatus(t, r.Chassis[0], usersSignIn+`(?s).*warning: radius of tenant \S+: vpn-2 is silent since`)
 	if after := r.Head(t); after != before {

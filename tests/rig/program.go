@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/need"
 )
@@ -87,6 +89,19 @@ func (p *Program) Stop() int {
 func (p *Program) Kill() {
 	_ = p.command.Process.Kill()
 	<-p.ended
+}
+
+// Pause makes it hang until Resume. It waits until all threads have stopped: after SIGSTOP is sent, some can still
+// answer a request.
+func (p *Program) Pause() {
+	p.t.Helper()
+	Check(p.t, p.command.Process.Signal(syscall.SIGSTOP))
+	Check(p.t, unix.Waitid(unix.P_PID, p.PID(), nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil))
+}
+
+// Resume ends a Pause.
+func (p *Program) Resume() {
+	_ = p.command.Process.Signal(syscall.SIGCONT) // it may have ended with the test
 }
 
 // Said is all that it has printed.

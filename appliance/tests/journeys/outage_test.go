@@ -1,17 +1,15 @@
 package journeys
 
 import (
-	"syscall"
 	"testing"
 
 	"strongroom.internal/appliance/tests/internal/site"
-	"strongroom.internal/tests/rig"
 )
 
 // whileDirectoryHangs returns the page that send gets meanwhile.
 func whileDirectoryHangs(s *site.Site, send func() *site.Page) *site.Page {
-	rig.Check(s.T, syscall.Kill(s.Directory.PID(), syscall.SIGSTOP))
-	defer func() { rig.Check(s.T, syscall.Kill(s.Directory.PID(), syscall.SIGCONT)) }()
+	s.Directory.Pause()
+	defer s.Directory.Resume()
 	return send()
 }
 

@@ -107,14 +107,17 @@ func (s *slowSite) listDeadNodes() fault {
 }
 
 func (s *slowSite) silenceNameServers(servers []*rig.Program) (repair func()) {
-	signal := func(which syscall.Signal) {
+	for _, server := range servers {
+		server.Pause()
+	}
+
+	repair = func() {
 		for _, server := range servers {
-			_ = syscall.Kill(server.PID(), which) // it may have ended with the test
+			server.Resume()
 		}
 	}
-	signal(syscall.SIGSTOP)
-	s.T.Cleanup(func() { signal(syscall.SIGCONT) })
-	return func() { signal(syscall.SIGCONT) }
+	s.T.Cleanup(repair)
+	return repair
 }
 
 // silenceFirstNameServer restarts the connectors, so that they know no address, like each new command.
