@@ -116,13 +116,14 @@ func (s *site) postVetoForms(portal string, hangsUpAfter time.Duration) flood {
 	})
 }
 
-// openConnection has a node sign a handshake for a stranger.
+// openConnection has a node sign a handshake for a stranger. It offers no post-quantum key exchange. Under the race
+// detector, that would take all the processor time of this process, which also imitates the TPMs' timings.
 func openConnection(ctx context.Context, address string) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	dialer := tls.Dialer{
 		NetDialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: strangersAddress}},
-		Config:    &tls.Config{InsecureSkipVerify: true},
+		Config:    &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}},
 	}
 	if conn, err := dialer.DialContext(ctx, "tcp", address); err == nil {
 		_ = conn.Close()
