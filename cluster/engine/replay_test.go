@@ -38,6 +38,7 @@ var archivesWithCutLog = []string{
 	"release-1.9.0.tar.gz", "release-1.9.0.tar.gz/restored.tar.gz",
 	"release-1.10.0.tar.gz", "release-1.10.0.tar.gz/restored.tar.gz",
 	"release-1.11.0.tar.gz", "release-1.11.0.tar.gz/restored.tar.gz",
+	"release-1.12.0.tar.gz/restored.tar.gz",
 }
 
 // TestRecordedLogsReplay gives each recorded Raft log, from its first entry, to today's state machine. It must write

@@ -154,6 +154,8 @@ var exits = []string{
 	"strongroom connect privacyidea --config missing.toml",
 	"strongroom connect sms --config missing.toml",
 	"strongroom connect agent --config missing.toml",
+	"strongroom connect agent check --config agent-down.toml",
+	"strongroom connect agent check --config agent-down.toml --offline",
 	"strongroom connect plan --offline --file missing.toml",
 	"strongroom cluster status --client-config auditor.toml",
 	"strongroom cluster status --client-config down.toml --timeout 100ms",
@@ -189,8 +191,12 @@ func observeExits(t *testing.T, p *product, _ facts) facts {
 		rig.Check(t, err)
 		rig.Check(t, os.Rename(p.rack.ClientConfig(t, credentials, ""), filepath.Join(dir, role+".toml")))
 	}
-	rig.Write(t, filepath.Join(dir, "down.toml"),
-		strings.ReplaceAll(read(t, dir, "auditor.toml"), p.rack.Chassis[0].APIAddr(), rig.FreeAddress(t)))
+
+	nodeIsDown := strings.NewReplacer(p.rack.Chassis[0].APIAddr(), rig.FreeAddress(t))
+	rig.Write(t, filepath.Join(dir, "down.toml"), nodeIsDown.Replace(read(t, dir, "auditor.toml")))
+	socket := fmt.Sprintf("socket = %q\n", filepath.Join(dir, "agent.sock"))
+	rig.Write(t, filepath.Join(dir, "agent-down.toml"), nodeIsDown.Replace(read(t, dir, "verifier.toml"))+socket)
+
 	log, err := p.rack.Auditor(t).GetLog(ctx)
 	rig.Check(t, err)
 	rig.Write(t, filepath.Join(dir, "policy"), log.Policy)

@@ -22,8 +22,8 @@ import (
 
 // The baseline and its hash. They change only when a release replaces it.
 const (
-	baselineFolder = "testdata/1.11.0"
-	baselineDigest = "e5d7a08ecb5185601d1377796ab9c3587cb9fe2c91f7ea90b600efbe796454dd"
+	baselineFolder = "testdata/1.12.0"
+	baselineDigest = "0b79029cdeeef2f3e01fec3285f5299204a09e04dd05824c8b253cd57db1771d"
 )
 
 var (

@@ -21,6 +21,7 @@ var killedRacks = map[string]struct{ recordedAt, sha256 string }{
 	"killed-1.5.0.tar.gz":  {"2027-01-06T06:18:00Z", "4e98e55804913a1f8fa23de48d9f7ac76dcd6958ed3dbcb722ef1ce00ed96e0f"},
 	"killed-1.10.0.tar.gz": {"2027-01-06T06:18:00Z", "ba1fc9a21cf963afd2b456c49f92fa093d1a88176d02f97b76a4c87f85484f15"},
 	"killed-1.11.0.tar.gz": {"2027-01-06T06:18:00Z", "bda2013bb092f3ab06dfa071b2358b980bccfd0e6faa2de1ca54242165768c51"},
+	"killed-1.12.0.tar.gz": {"2027-01-10T06:47:00Z", "7cbc991288e06c3cddd3ff1703dbed1eca832a5506a534a1310f228eb28d80fd"},
 }
 
 // TestKilledClusterOfEachReleaseServes: today's program decides the old commands again, and loses nothing.

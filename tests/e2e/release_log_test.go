@@ -16,6 +16,7 @@ var recordedLogs = map[string]string{
 	"log-1.9.0.tar.gz":  "12e3a16e25235d6099b81aaf2f27b66cdeebf300553fc6fe2eca81d3bfb877c5",
 	"log-1.10.0.tar.gz": "514d7c55f08c7f3159e4b0b45e658cc988dc9e4d3544153c11e46ce474874257",
 	"log-1.11.0.tar.gz": "edbe37e52a6644acd3d6219be3b4f466986d12463ff28222f08989582acd48f5",
+	"log-1.12.0.tar.gz": "50e8076cc80110991a1f27e03d637978f33b5f606fb0b46a987f0eb0d4ed53ac",
 }
 
 const clusterFolder = "n1/data/cluster"

@@ -48,6 +48,7 @@ var fixtures = map[string]struct {
 	"release-1.9.0.tar.gz":      {7, "70145a14ff3dcc5cfbed6775f4f22c4aec08c39040fa90bce2da96f086eb4577"},
 	"release-1.10.0.tar.gz":     {8, "a0aa121eb25465427dd4ef9a26c3ba1d60184a323eb716fc9b55d4740b8b2c91"},
 	"release-1.11.0.tar.gz":     {9, "ad2e3c1eeee8352a825b28fd1de498cafa99c721de6e16f0067e411d349e070b"},
+	"release-1.12.0.tar.gz":     {10, "fcb1b159faa2a62fade4e5c31b4445aecc764a851555c076c87c7ea3f0cdcddd"},
 }
 
 // recordedAt has the time at which each fixture runs: a minute or two after it was written.
@@ -63,6 +64,7 @@ var recordedAt = map[string]string{
 	"release-1.9.0.tar.gz":      "2026-12-31T11:49:00Z",
 	"release-1.10.0.tar.gz":     "2027-01-04T09:47:00Z",
 	"release-1.11.0.tar.gz":     "2027-01-05T16:36:00Z",
+	"release-1.12.0.tar.gz":     "2027-01-10T06:48:00Z",
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 
 var recordTo = flag.String("record-sealed", "", "write the JSON of each sealed type into this folder")
 
-const sealedRecordsFolder = "testdata/sealed-1.11.0"
+const sealedRecordsFolder = "testdata/sealed-1.12.0"
 
 // sealedTypes has each type that travels in a cookie, a form, a link, a token or a page's address, by its record's name.
 var sealedTypes = map[string]any{
@@ -87,35 +87,15 @@ func TestSealedJSONOfTheLastReleaseIsReadWithoutLoss(t *testing.T) {
 
 // displayOnlyFields are newer than the last release. They decide what a page shows, and nothing else.
 // An entry has the record's name and the fields' paths, such as "kept-page": {"Said.Field"}.
-var displayOnlyFields = map[string][]string{
-	"device-pass":  {"After"},
-	"device-step":  {"Step.EndsRecovery", "Step.SkipsTrust"},
-	"kept-page":    {"View.Retry", "View.EndsRecovery"},
-	"step":         {"EndsRecovery", "SkipsTrust"},
-	"step-page":    {"EndsRecovery", "SkipsTrust"},
-	"waiver-offer": {"Step.EndsRecovery", "Step.SkipsTrust"},
-}
+var displayOnlyFields = map[string][]string{}
 
 // newCheckFields are newer than the last release, and ask for a check that it doesn't make. If it drops one, that
 // sign-in is only as safe as with that release.
-var newCheckFields = map[string][]string{
-	"browser-trust": {"Credential"},
-	"kept-page":     {"View.SecretID"},
-	"device-step":   {"Step.Attempt.unconfirmed", "Step.KeptRecovery"},
-	"open-sign-ins": {"Attempt.unconfirmed"},
-	"step":          {"Attempt.unconfirmed", "KeptRecovery"},
-	"step-page":     {"Attempt.unconfirmed", "KeptRecovery"},
-	"waiver-offer":  {"Step.Attempt.unconfirmed", "Step.KeptRecovery"},
-}
+var newCheckFields = map[string][]string{}
 
 // unreadFields are sealed by the last release, but it doesn't depend on their values, so this one leaves them out.
 // An entry has the record's name and the fields' paths.
-var unreadFields = map[string][]string{
-	"authorisation-code": {"Record"},
-	"session":            {"Generation", "By", "Reset"},
-	"sso-session":        {"Record"},
-	"step-page":          {"Backup"},
-}
+var unreadFields = map[string][]string{}
 
 func deleteUnreadFields(recorded any, name string) {
 	for _, path := range unreadFields[name] {

@@ -30,6 +30,7 @@ var recordedAt = map[string]string{
 	"run-1.9.0.tar.gz":  "2026-12-31T11:59:00Z",
 	"run-1.10.0.tar.gz": "2027-01-04T09:48:00Z",
 	"run-1.11.0.tar.gz": "2027-01-05T16:37:00Z",
+	"run-1.12.0.tar.gz": "2027-01-10T06:49:00Z",
 }
 
 // programsVariable names the folder of the programs for the processes of rig.RunAt, which would build them again.

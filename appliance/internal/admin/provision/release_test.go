@@ -24,6 +24,7 @@ var tpmFixtures = map[string]string{
 	"tpm-1.9.0.tar.gz":  "ddc1d9e99881c4f3a796bb747bace2e3ec861995e9b67b7e4974e70ec564730f",
 	"tpm-1.10.0.tar.gz": "0525686ece10ebd3f3eddb73ea93ff4eac2b64cc8efb71b5dc58f8f39a34bb10",
 	"tpm-1.11.0.tar.gz": "2bd7b476eaca813481805537f422d4cab7dd98570c96fb1c499e83891e8b24b5",
+	"tpm-1.12.0.tar.gz": "7964589dd2c571d0e376c642393f24c104ad89fe2c6b1ce7237a1b4834bcc19b",
 }
 
 // Each fixture is recorded under a shifted clock, because only old entries of the log can be deleted.
