@@ -34,7 +34,8 @@ TOOL      := go tool -modfile=tests/tools/go.mod
 # Tests keep their files in memory if 4 GB are free there and programs may run from it: they sync thousands of times.
 IN_MEMORY = $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "TMPDIR=/dev/shm"; exit }')
 # Many tests wait for elections or pages, so more packages and tests run at once than there are cores. "make lint" runs go vet.
-GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 2)) -parallel $$(($$(nproc) + 2)) -timeout 1h
+AT_ONCE = $$(($$(nproc) + 2))
+GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 1h
 # Ends a line of GOTEST. It shows what plain "go test" shows, and then the slowest and the skipped tests. -v turns it off.
 SUMMARY = $(if $(filter -v -json,$(TESTFLAGS)),,-json | go run ./tests/internal/summary)
 # Without STRONGROOM_BINARY, each package would build the program for itself.
@@ -81,7 +82,9 @@ generate: go-version ## Write all generated files: the API's specification and c
 e2e: install-test test-programs ## Run the tests of "make test" and the slow ones: racks, scripts, browsers and random histories
 	$(WITH_PROGRAMS) $(GOTEST) -tags e2e $(TESTFLAGS) $(PACKAGES) $(SUMMARY)
 
+# The race detector keeps the cores busy. More tests at once would starve each other, and miss the product's timeouts.
 .PHONY: race
+race: AT_ONCE = $$(nproc)
 race: install-test go-version ## Run the tests that need only one process under the race detector
 	$(GOTEST) -race $(TESTFLAGS) $(PACKAGES) $(SUMMARY)
 
